@@ -1,8 +1,8 @@
 //! Sends and receives the ARP and NDP frames of one interface (packet(7)). Kernel filters keep other frames from waking
 //! the process.
 //!
-//! Each protocol has its own socket. The one for NDP costs every arriving frame a little, so it is opened only when the
-//! first group is joined.
+//! Each protocol has its own socket, because a socket for all protocols would also see every frame that this host
+//! sends. The IPv6 socket is opened when the first group is joined, so it costs nothing without IPv6 addresses.
 //!
 //! A multicast group is joined in two places: in the interface's MAC filter, which works even if the interface has IPv6
 //! disabled, and at the switches, by MLD (`multicast_listener`).
@@ -137,7 +137,7 @@ impl PacketSocket {
     /// and flooded frames still arrive.
     pub(crate) fn join(&mut self, group: Ipv6Addr) -> io::Result<()> {
         if self.ndp.is_none() {
-            let tap = Tap::open_before_stack(self.index, libc::ETH_P_IPV6, &filter::neighbor_discovery(self.index))?;
+            let tap = Tap::open(self.index, libc::ETH_P_IPV6, &filter::neighbor_discovery(self.index))?;
             let listener = MulticastListener::new(self.index);
             self.ndp = Some(Ndp { tap, listener, all_groups: false, mld_failure_logged: false });
         }

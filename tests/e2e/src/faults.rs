@@ -64,7 +64,7 @@ enum Undo {
     },
     /// Like `RemoveFirewall`, and also ends the declared partition.
     EndOneWayPartition {
-        _filter: firewall::InboundFilter,
+        _firewall: Firewall,
     },
     Resume(Vec<PodProcess>),
 }
@@ -92,7 +92,7 @@ impl Fault {
             },
             Fault::InboundDropped => {
                 node.partitions().begin(Timestamp::now());
-                Undo::EndOneWayPartition { _filter: firewall::InboundFilter::install(node.host())? }
+                Undo::EndOneWayPartition { _firewall: Firewall::drop_frames(&node.netns()?, "eth0")? }
             }
             Fault::ApiServerUnreachable => {
                 Undo::RemoveFirewall { _firewall: Firewall::drop_segments(&node.netns()?, API_PORT)? }

@@ -138,27 +138,24 @@ pub(super) fn probe_answers(family: Family) -> [SockFilter; 8] {
     ]
 }
 
-/// Passes neighbor solicitations and advertisements (RFC 4861). The filter runs for every arriving frame, so the checks
+/// Passes neighbor solicitations and advertisements (RFC 4861). The filter runs for every IPv6 frame, so the checks
 /// that reject most frames come first.
-pub(super) fn neighbor_discovery(interface: u32) -> [SockFilter; 18] {
+pub(super) fn neighbor_discovery(interface: u32) -> [SockFilter; 16] {
     [
         SockFilter::new(LOAD_HALF, 0, 0, 12), // ethertype
-        SockFilter::new(JUMP_EQUAL, 0, 15, libc::ETH_P_IPV6 as u32),
+        SockFilter::new(JUMP_EQUAL, 0, 13, libc::ETH_P_IPV6 as u32),
         SockFilter::new(LOAD_BYTE, 0, 0, 20), // next header
-        SockFilter::new(JUMP_EQUAL, 0, 13, libc::IPPROTO_ICMPV6 as u32),
-        SockFilter::new(LOAD_BYTE, 0, 0, 54),    // type
-        SockFilter::new(JUMP_EQUAL, 1, 0, 135),  // neighbor solicitation
-        SockFilter::new(JUMP_EQUAL, 0, 10, 136), // neighbor advertisement
+        SockFilter::new(JUMP_EQUAL, 0, 11, libc::IPPROTO_ICMPV6 as u32),
+        SockFilter::new(LOAD_BYTE, 0, 0, 54),   // type
+        SockFilter::new(JUMP_EQUAL, 1, 0, 135), // neighbor solicitation
+        SockFilter::new(JUMP_EQUAL, 0, 8, 136), // neighbor advertisement
         SockFilter::new(LOAD_WORD, 0, 0, ANCILLARY.wrapping_add(libc::SKF_AD_PKTTYPE as u32)),
-        SockFilter::new(JUMP_EQUAL, 8, 0, PACKET_OUTGOING),
-        SockFilter::new(JUMP_EQUAL, 7, 0, PACKET_OTHERHOST),
+        SockFilter::new(JUMP_EQUAL, 6, 0, PACKET_OUTGOING),
+        SockFilter::new(JUMP_EQUAL, 5, 0, PACKET_OTHERHOST),
         SockFilter::new(LOAD_WORD, 0, 0, ANCILLARY.wrapping_add(libc::SKF_AD_IFINDEX as u32)),
-        SockFilter::new(JUMP_EQUAL, 0, 5, interface),
+        SockFilter::new(JUMP_EQUAL, 0, 3, interface),
         SockFilter::new(LOAD_WORD, 0, 0, ANCILLARY.wrapping_add(libc::SKF_AD_VLAN_TAG_PRESENT as u32)),
-        SockFilter::new(JUMP_EQUAL, 2, 0, 0),
-        // A tag without a VLAN ID carries only a priority (IEEE 802.1Q).
-        SockFilter::new(LOAD_WORD, 0, 0, ANCILLARY.wrapping_add(libc::SKF_AD_VLAN_TAG as u32)),
-        SockFilter::new(JUMP_IF_ANY, 1, 0, 0x0fff),
+        SockFilter::new(JUMP_EQUAL, 0, 1, 0),
         PASS,
         DROP,
     ]

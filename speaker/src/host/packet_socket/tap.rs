@@ -29,20 +29,7 @@ pub(super) enum Multicast {
 impl Tap {
     /// Opens a socket on the interface with this index for this EtherType. Must be called inside a tokio runtime.
     pub(super) fn open(index: u32, ethertype: libc::c_int, filter: &[SockFilter]) -> io::Result<Self> {
-        Self::bind(open_unbound()?, index, ethertype, filter)
-    }
-
-    /// Like [`Tap::open`] for a protocol with much traffic, whose EtherType the filter checks.
-    ///
-    /// The kernel serves a socket for one protocol after its own stack, which must then clone each packet. It serves a
-    /// socket for all protocols first. Before Linux 4.20, that one would also get a clone of each outgoing frame.
-    pub(super) fn open_before_stack(index: u32, ethertype: libc::c_int, filter: &[SockFilter]) -> io::Result<Self> {
         let socket = open_unbound()?;
-        let ignoring = socket_options::set(&socket, libc::SOL_PACKET, libc::PACKET_IGNORE_OUTGOING, &1_i32);
-        Self::bind(socket, index, if ignoring.is_ok() { libc::ETH_P_ALL } else { ethertype }, filter)
-    }
-
-    fn bind(socket: Socket, index: u32, ethertype: libc::c_int, filter: &[SockFilter]) -> io::Result<Self> {
         socket.attach_filter(filter)?;
         socket.bind(&link_layer_address(index, ethertype, Mac::ZERO))?;
         Ok(Self { socket: readable::register(socket)?, index })

@@ -5,9 +5,7 @@
 use anyhow::Result;
 
 use super::status;
-use crate::network::Host;
 use crate::network::netns::Netns;
-use crate::system::command;
 
 /// The direction in which datagrams are dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,6 +20,8 @@ pub enum Direction {
 #[derive(Debug)]
 pub struct Firewall {
     netns: Netns,
+    /// The address family of the nftables table.
+    family: &'static str,
 }
 
 impl Firewall {
@@ -83,6 +83,16 @@ impl Firewall {
         Self::install(netns, &[("input", &format!("tcp dport {port}"))], "drop")
     }
 
+    /// Drops every frame that arrives on an interface, including ARP.
+    ///
+    /// # Errors
+    /// As [`Firewall::drop_datagrams`].
+    pub fn drop_frames(netns: &Netns, interface: &str) -> Result<Self> {
+        let hook = format!("type filter hook ingress device {interface} priority 0; policy drop;");
+        netns.run("nft", &[&format!("create table netdev lossy; add chain netdev lossy ingress {{ {hook} }}")])?;
+        Ok(Self::installed(netns, "netdev"))
+    }
+
     /// Drops the outgoing TCP segments that are neither new, established nor related, as a hardened host does.
     ///
     /// # Errors
@@ -100,8 +110,12 @@ impl Firewall {
             );
         }
         netns.run("nft", &[&rules])?;
+        Ok(Self::installed(netns, "inet"))
+    }
+
+    fn installed(netns: &Netns, family: &'static str) -> Self {
         status::injected(format!("a firewall on {}", netns.name()));
-        Ok(Self { netns: netns.clone() })
+        Self { netns: netns.clone(), family }
     }
 }
 
@@ -109,29 +123,7 @@ impl Drop for Firewall {
     fn drop(&mut self) {
         status::before_repair();
         // This fails if the host was powered off, which has already removed the rules.
-        let _gone = self.netns.run("nft", &["delete table inet lossy"]);
+        let _gone = self.netns.run("nft", &[&format!("delete table {} lossy", self.family)]);
         status::repaired(format!("a firewall on {}", self.netns.name()));
-    }
-}
-
-/// A rule on the switch that drops every frame for a host. A packet socket can see frames before the host's own rules.
-#[derive(Debug)]
-pub(super) struct InboundFilter(Host);
-
-impl InboundFilter {
-    pub(super) fn install(host: &Host) -> Result<Self> {
-        let port = host.port();
-        let hook = format!("type filter hook egress device {port} priority 0; policy drop;");
-        command::run("nft", &[&format!("table netdev {port} {{ chain inbound {{ {hook} }}; }}")])?;
-        status::injected(format!("a firewall on {}", host.name));
-        Ok(Self(host.clone()))
-    }
-}
-
-impl Drop for InboundFilter {
-    fn drop(&mut self) {
-        status::before_repair();
-        let _gone = command::run("nft", &[&format!("delete table netdev {}", self.0.port())]);
-        status::repaired(format!("a firewall on {}", self.0.name));
     }
 }

@@ -7,10 +7,10 @@ use e2e::wait::until;
 
 /// The most base chains for one established packet.
 const MAX_CHAINS: usize = 3;
-/// `/proc/net/packet` has these protocols for a socket that only sends, one for ARP, and one that comes before the stack.
+/// `/proc/net/packet` has these protocols for a socket that only sends, one for ARP, and one for IPv6.
 const SENDING: &str = "0000";
 const ARP: &str = "0806";
-const ALL_PROTOCOLS: &str = "0003";
+const IPV6: &str = "86dd";
 const ALL_INTERFACES: &str = "0";
 
 pub(crate) fn ensure_packets_pay_little(node: &Netns) -> Result<()> {
@@ -57,8 +57,7 @@ fn ensure_cheap_sockets(node: &Netns) -> Result<()> {
         let fields = Vec::from_iter(row.split_whitespace());
         let (protocol, interface) = (fields[3], fields[4]);
         if protocol != SENDING && protocol != ARP {
-            let is_for_ndp =
-                protocol == ALL_PROTOCOLS && interface != ALL_INTERFACES && !ndp_interfaces.contains(&interface);
+            let is_for_ndp = protocol == IPV6 && interface != ALL_INTERFACES && !ndp_interfaces.contains(&interface);
             ensure!(is_for_ndp, "a packet socket sees IP traffic:\n{table}");
             ndp_interfaces.push(interface);
         }
