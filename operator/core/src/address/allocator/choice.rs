@@ -61,7 +61,10 @@ pub(super) fn request(registry: &Registry, record: &Record, held: &[Held]) -> Re
         request.or_fallback(&record.facts, |address| registry.addresses.pool_offering(address))
     } else {
         let is_own = |source: &Blocker| matches!(source, Blocker::Exchange(to) if *to == record.facts.key);
-        let is_promised = |address: IpAddr| registry.addresses.blocked.blockers(address).any(is_own);
+        let is_promised = |address: IpAddr| {
+            registry.addresses.blocked.blockers(address).any(is_own)
+                || registry.addresses.ledger.of(&record.facts.key).any(|retained| retained == address)
+        };
         request.or_foreign_list(&record.facts, &held.iter().map(|held| held.address).collect::<Vec<_>>(), is_promised)
     }
 }

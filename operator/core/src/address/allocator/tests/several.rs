@@ -65,6 +65,14 @@ fn foreign_list_without_a_held_address_moves_nothing() {
 }
 
 #[test]
+fn revert_of_a_foreign_list_brings_the_address_back() {
+    let mut world = two_pools();
+    set(&mut world, "web", CILIUM, "192.0.2.1,192.0.2.2");
+    assert_eq!(set(&mut world, "web", CILIUM, "192.0.2.1"), ["192.0.2.1"]);
+    assert_eq!(set(&mut world, "web", CILIUM, "192.0.2.1,192.0.2.2"), ["192.0.2.1", "192.0.2.2"]);
+}
+
+#[test]
 fn stale_foreign_list_adds_no_address_and_blocks_no_move() {
     let mut world = two_pools();
     set(&mut world, "web", CILIUM, "192.0.2.1");

@@ -4,7 +4,8 @@
 //! cannot renumber a Service. A request that does not count is reported.
 //!
 //! An annotation with several addresses of one family still counts while the Service holds several, and it names one of them.
-//! Otherwise the Service would lose all but the first. A Service with one address gains none, except in an exchange.
+//! Otherwise the Service would lose all but the first. A Service with one address gains another only in an exchange, or if it has
+//! held that address before, so that a revert works.
 
 use super::{Family, Refusal, Request, ServiceFacts, annotation, parse_list, read, repeated_family};
 use std::net::IpAddr;
@@ -43,7 +44,7 @@ impl Request {
     }
 
     /// Adds another product's request for several addresses of one family, for a Service that holds `held`.
-    /// `is_promised` tells whether an exchange is handing an address to it.
+    /// `is_promised` tells whether an exchange is handing an address to it, or the ledger retains the address for it.
     pub(crate) fn or_foreign_list(
         mut self,
         facts: &ServiceFacts,
@@ -61,7 +62,7 @@ impl Request {
             Err(_) => return Ok(self),
         };
 
-        // The list counts only for a Service that holds several addresses of a family, or gets one of them in an exchange.
+        // The list counts only for a Service that holds several addresses of a family, or is promised one of them.
         let names_several = repeated_family(&named).is_some();
         let is_in_use = holds_several || (names_several && named.iter().copied().any(is_promised));
 
