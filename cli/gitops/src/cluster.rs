@@ -4,7 +4,7 @@
 //! whose appliers contradict those of a marked root is another cluster. Every other root joins the nearest cluster in the
 //! directory tree. If it is unclear whether that cluster gets the root, its objects are [`LeftOut`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
@@ -65,13 +65,6 @@ impl Root {
             (document.qualified_title(), &spec.get("source").unwrap_or(spec)["path"])
         })
     }
-
-    /// Whether both define an applier of the same name with different paths, which one cluster cannot have.
-    fn contradicts(&self, other: &Self) -> bool {
-        let theirs: Vec<_> = other.appliers().collect();
-        self.destination == other.destination
-            && self.appliers().any(|(name, path)| theirs.iter().any(|their| name == their.0 && path != their.1))
-    }
 }
 
 /// The directory of a root. An applier directly in `clusters/` stands for a cluster by itself.
@@ -112,7 +105,8 @@ pub fn nearness(home: &Path, path: &Path) -> (usize, usize, bool) {
 /// The indices of the items with the highest score.
 pub fn best<T, S: Ord>(items: &[T], score: impl Fn(&T) -> S) -> Vec<usize> {
     let scores: Vec<_> = items.iter().map(score).collect();
-    (0..items.len()).filter(|index| Some(&scores[*index]) == scores.iter().max()).collect()
+    let highest = scores.iter().max();
+    (0..items.len()).filter(|index| Some(&scores[*index]) == highest).collect()
 }
 
 /// One cluster of a repository. The default has no directory and gets every root.
@@ -183,9 +177,22 @@ impl Layout {
     /// Finds the clusters of one version. Marked roots in one directory start the same cluster.
     pub fn of(roots: &[Root]) -> Self {
         let marked: Vec<_> = roots.iter().filter(|root| root.is_marked).collect();
+        let mut marked_paths: HashMap<_, Vec<_>> = HashMap::new();
+        for root in &marked {
+            for (name, path) in root.appliers() {
+                marked_paths.entry((root.destination.clone(), name)).or_default().push(path);
+            }
+        }
+
+        // One cluster cannot have two appliers of the same name with different paths.
+        let contradicts_marked = |root: &Root| {
+            root.appliers().any(|(name, path)| {
+                marked_paths.get(&(root.destination.clone(), name)).into_iter().flatten().any(|other| *other != path)
+            })
+        };
         let is_other = |root: &&Root| match marked[..] {
             [] => site(&root.home).is_some() && root.is_weakly_marked,
-            _ => root.is_applied && marked.iter().any(|other| root.contradicts(other)),
+            _ => root.is_applied && contradicts_marked(root),
         };
         let mut clusters: Vec<Cluster> = Vec::new();
         for root in marked.iter().copied().chain(roots.iter().filter(is_other)) {

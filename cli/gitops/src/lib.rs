@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 pub use self::build::{NOT_INSTALLED, is_kustomization};
+pub use self::index::{Index, Objects};
 pub use self::object::{Accuracy, Contents, Guess, LeftOut, Object, Problem};
 pub use self::unit::argo::sources;
 pub use self::unit::is_applier;
@@ -30,6 +31,7 @@ pub mod diff;
 pub mod files;
 mod glob;
 pub mod helm;
+mod index;
 mod object;
 pub mod snapshot;
 pub mod substitute;

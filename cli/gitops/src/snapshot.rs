@@ -12,7 +12,7 @@ use crate::cluster::{self, Root};
 use crate::files::{Files, hash};
 use crate::substitute::{Scope, Source, values_of};
 use crate::tree::{absolute, is_hidden, name_of};
-use crate::unit::{Applier, Unit, application_set, argo, flux, is_applier};
+use crate::unit::{Applier, Unit, Units, application_set, argo, flux, is_applier};
 use crate::yaml::field::items;
 use crate::yaml::{Document, Error, Place, is_manifest, is_template};
 use crate::{Contents, Interest, Object, Options, Problem, helm, is_kustomization};
@@ -69,7 +69,7 @@ impl Snapshot {
         omitted.retain(|file| !files.was_used(file) && !is_kustomization(file));
         omitted.retain(|file| Some(files.peek(file)).is_some_and(|text| is_wanted(&text) && !is_template(&text)));
         let units = omitted.iter().map(|file| Unit::scanned(files, file)).collect::<anyhow::Result<Vec<_>>>()?;
-        Reader { files, scanned: &[], options, built: RefCell::default() }
+        Reader { files, scanned: &Units::default(), options, built: RefCell::default() }
             .read(units.iter().map(|unit| vec![unit]).collect())
     }
 
@@ -119,10 +119,10 @@ fn hash_behind(&Files { tree, cache, .. }: &Files<'_>, target: &Path, options: &
 
 struct Reader<'a> {
     files: &'a Files<'a>,
-    scanned: &'a [Unit],
+    scanned: &'a Units,
     options: &'a Options,
     /// The builds by their instructions. The search for entry points and each cluster reach the same units again.
-    built: RefCell<HashMap<u64, Build>>,
+    built: RefCell<HashMap<u64, Rc<Build>>>,
 }
 
 fn path_of(unit: &Unit) -> &Path {
@@ -135,7 +135,7 @@ impl<'a> Reader<'a> {
     fn entry_points(&self) -> anyhow::Result<Vec<Vec<&'a Unit>>> {
         let mut reached_by: BTreeMap<PathBuf, BTreeSet<usize>> = BTreeMap::new();
         for (index, unit) in self.scanned.iter().enumerate() {
-            let followed = if unit.has_applier() { self.follow(&[unit], |_| ())? } else { Vec::new() };
+            let followed = if unit.has_applier() { self.follow(&[unit], |unit| unit)? } else { Units::default() };
             for path in followed.iter().chain([unit]).flat_map(Unit::reach) {
                 reached_by.entry(path.clone()).or_default().insert(index);
             }
@@ -161,9 +161,9 @@ impl<'a> Reader<'a> {
     fn read(&self, groups: Vec<Vec<&Unit>>) -> anyhow::Result<Snapshot> {
         let mut snapshot = Snapshot::default();
         for group in groups {
-            let units = self.follow(&group, |unit| unit.build.verify(self.files, self.options))?;
+            let units = self.follow(&group, |unit| self.verified(unit))?;
             let mut by_destination: BTreeMap<_, Contents> = BTreeMap::new();
-            for unit in &units {
+            for unit in units.iter() {
                 let outside = unit.reach().filter(|path| unit.applier.is_some() || !path.starts_with(path_of(unit)));
                 snapshot.referenced.extend(outside.cloned());
                 let destination = unit.applier.as_ref().and_then(|applier| applier.destination.clone());
@@ -179,9 +179,14 @@ impl<'a> Reader<'a> {
         Ok(snapshot)
     }
 
+    fn verified(&self, mut unit: Unit) -> Unit {
+        Rc::make_mut(&mut unit.build).verify(self.files, self.options);
+        unit
+    }
+
     /// The entry points and everything that they apply, breadth first. `verify` sees each unit before it is followed.
-    fn follow(&self, entry_points: &[&Unit], verify: impl Fn(&mut Unit)) -> anyhow::Result<Vec<Unit>> {
-        let mut units: Vec<_> = entry_points.iter().map(|unit| (*unit).clone()).collect();
+    fn follow(&self, entry_points: &[&Unit], verify: impl Fn(Unit) -> Unit) -> anyhow::Result<Units> {
+        let mut units: Units = entry_points.iter().map(|unit| (*unit).clone()).collect();
         let mut followed = BTreeSet::new();
         // An entry point that applies itself, as after `flux bootstrap`, counts with that applier's patches and variables.
         for (index, path) in entry_points.iter().map(|unit| path_of(unit)).enumerate() {
@@ -194,13 +199,14 @@ impl<'a> Reader<'a> {
             }
         }
         let reached: BTreeSet<_> = units[entry_points.len()..].iter().flat_map(Unit::reach).cloned().collect();
-        units.retain(|unit| unit.applier.is_some() || !reached.contains(path_of(unit)));
+        let starts = units.iter().filter(|unit| unit.applier.is_some() || !reached.contains(path_of(unit)));
+        let mut units: Units = starts.cloned().map(&verify).collect();
+
         let mut next = 0;
-        while let Some(unit) = units.get_mut(next) {
-            verify(unit);
+        while next < units.len() {
             for applier in self.appliers(&units, next) {
                 if followed.insert(applier.key()) {
-                    units.push(self.unit(&units, applier)?);
+                    units.push(verify(self.unit(&units, applier)?));
                 }
             }
             next += 1;
@@ -208,28 +214,28 @@ impl<'a> Reader<'a> {
         Ok(units)
     }
 
-    fn appliers(&self, units: &[Unit], index: usize) -> Vec<Applier> {
+    fn appliers(&self, units: &Units, index: usize) -> Vec<Applier> {
         let unit = &units[index];
         let contents = if unit.has_applier() { self.contents(units, unit) } else { Contents::default() };
         let owners = contents.documents().filter(|document| is_applier(document));
         owners.flat_map(|owner| Applier::all_of(self.files.tree, owner, unit.applier.as_ref())).collect()
     }
 
-    fn unit(&self, units: &[Unit], applier: Applier) -> anyhow::Result<Unit> {
+    fn unit(&self, units: &Units, applier: Applier) -> anyhow::Result<Unit> {
         let source = self.find(units, &applier.source.value["sourceRef"], &applier.owner);
         let ignore = source.and_then(|(_, source)| source.document.value["spec"]["ignore"].as_str());
         let Applier { owner, source, directory, .. } = &applier;
         let key = hash((&owner.value, &source.value, source.place().to_string(), directory, ignore));
         if let Some(build) = self.built.borrow().get(&key) {
-            return Ok(Unit { path: directory.clone(), build: build.clone(), applier: Some(applier) });
+            return Ok(Unit { path: directory.clone(), build: Rc::clone(build), applier: Some(applier) });
         }
         let unit = Unit::applied(self.files, applier, ignore.unwrap_or_default())?;
-        self.built.borrow_mut().insert(key, unit.build.clone());
+        self.built.borrow_mut().insert(key, Rc::clone(&unit.build));
         Ok(unit)
     }
 
     /// The objects of a unit as they are applied, with those that its ApplicationSets and local charts make.
-    fn contents(&self, units: &[Unit], unit: &Unit) -> Contents {
+    fn contents(&self, units: &Units, unit: &Unit) -> Contents {
         let Contents { objects: built, mut problems } = unit.build.contents.clone();
         let (scope, owner) = (self.scope(units, unit, 0), unit.applier.as_ref().map(|applier| &applier.owner));
         let namespace = owner.and_then(|owner| owner.value["spec"]["destination"]["namespace"].as_str());
@@ -261,7 +267,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The variables of a unit. Flux substitutes nothing unless `postBuild` defines one, or the strategy is `Always`.
-    fn scope(&self, units: &[Unit], unit: &Unit, depth: usize) -> Scope<'a> {
+    fn scope(&self, units: &Units, unit: &Unit, depth: usize) -> Scope<'a> {
         let owner = unit.applier.as_ref().map(|applier| &applier.owner).filter(|owner| flux::is_kustomization(owner));
         let sources = owner.map(|owner| {
             let options = &owner.value["spec"]["postBuild"];
@@ -278,18 +284,19 @@ impl<'a> Reader<'a> {
     }
 
     /// One entry of `substituteFrom`. A Secret that a controller makes stands for unknown values.
-    fn source(&self, units: &[Unit], reference: &Value, owner: &Document, depth: usize) -> Source {
+    fn source(&self, units: &Units, reference: &Value, owner: &Document, depth: usize) -> Source {
         if let Some((unit, object)) = self.find(units, reference, owner) {
             return self.substituted(units, unit, object, depth);
         }
-        let documents = units.iter().flat_map(|unit| unit.build.contents.documents());
-        let makers = documents.filter(|it| it.secret_name().is_some_and(|name| reference["name"] == name));
+        let name = reference["name"].as_str().unwrap_or_default();
+        let documents = units.named(name, None).map(|(_, object)| &object.document);
+        let makers = documents.filter(|document| document.secret_name() == Some(name));
         let specs = Vec::from_iter(makers.map(|maker| &maker.value["spec"]));
         Source { doubt: Some(json!([reference["name"], specs])), ..Source::default() }
     }
 
     /// The variables that an object defines, after those of its own unit are substituted in it.
-    fn substituted(&self, units: &[Unit], unit: &Unit, object: &Object, depth: usize) -> Source {
+    fn substituted(&self, units: &Units, unit: &Unit, object: &Object, depth: usize) -> Source {
         let mut object = object.clone();
         if depth < MAX_INDIRECTIONS && values_of(&object.document).values().any(|value| value.contains('$')) {
             self.scope(units, unit, depth + 1).apply(&mut object, &mut Vec::new());
@@ -300,17 +307,14 @@ impl<'a> Reader<'a> {
     }
 
     /// The object that a reference of `owner` names: from `units`, or else from the nearest directory that has it.
-    fn find<'b>(&'b self, units: &'b [Unit], reference: &Value, owner: &Document) -> Option<(&'b Unit, &'b Object)> {
+    fn find<'b>(&'b self, units: &'b Units, reference: &Value, owner: &Document) -> Option<(&'b Unit, &'b Object)> {
         let (name, namespace) = (reference["name"].as_str()?, reference["namespace"].as_str().or(owner.namespace()));
-        let find = |unit: &'b Unit| {
-            let is_named = |Object { document, .. }: &&Object| {
-                let is_here = || document.namespace().zip(namespace).is_none_or(|(its, ours)| its == ours);
-                document.name() == name && reference["kind"] == document.kind() && is_here()
-            };
-            Some((unit, unit.build.contents.objects.iter().find(is_named)?))
+        let is_meant = |(_, Object { document, .. }): &(&Unit, &Object)| {
+            document.name() == name && reference["kind"] == document.kind()
         };
-        units.iter().find_map(find).or_else(|| {
-            let holders: Vec<_> = self.scanned.iter().filter_map(find).collect();
+        units.named(name, namespace).find(is_meant).or_else(|| {
+            let mut holders: Vec<_> = self.scanned.named(name, namespace).filter(is_meant).collect();
+            holders.dedup_by_key(|(unit, _)| path_of(unit));
             let nearest = cluster::best(&holders, |(unit, _)| cluster::nearness(path_of(&units[0]), path_of(unit)));
             if let [only] = nearest[..] { Some(holders[only]) } else { None }
         })

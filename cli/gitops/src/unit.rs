@@ -2,9 +2,11 @@
 //! in the repository applies.
 
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use serde_json::{Value, json};
 
+pub(crate) use self::list::Units;
 use crate::build::{Build, kustomization_in};
 use crate::files::Files;
 use crate::tree::{Tree, absolute, is_hidden, normalize};
@@ -15,6 +17,7 @@ use crate::{Contents, Object, helm};
 pub(crate) mod application_set;
 pub(crate) mod argo;
 pub(crate) mod flux;
+mod list;
 
 /// The name of the source that `flux bootstrap` and the Flux Operator make for the repository itself.
 const OWN_SOURCE: &str = "flux-system";
@@ -26,7 +29,7 @@ pub(crate) struct Unit {
     pub(crate) path: Option<PathBuf>,
     /// `None` if the unit was found by scanning the tree.
     pub(crate) applier: Option<Applier>,
-    pub(crate) build: Build,
+    pub(crate) build: Rc<Build>,
 }
 
 /// An instruction to apply one source.
@@ -61,7 +64,7 @@ pub(crate) fn scan(tree: &Tree<'_>, path: &Path, is_listed: &dyn Fn(&Path) -> bo
 
 impl Unit {
     /// A unit for each file, kustomization and chart at `path`.
-    pub(crate) fn scan(files: &Files<'_>, path: &Path) -> anyhow::Result<Vec<Self>> {
+    pub(crate) fn scan(files: &Files<'_>, path: &Path) -> anyhow::Result<Units> {
         scan(files.tree, path, &|entry| !is_hidden(entry))?.iter().map(|path| Self::scanned(files, path)).collect()
     }
 
@@ -69,7 +72,7 @@ impl Unit {
         let mut contents = Contents::default();
         if let Some(file) = kustomization_in(files.tree, path) {
             if let Some(kustomization) = files.map(&file, &mut contents.problems) {
-                let build = Build::kustomization(files, path, kustomization)?;
+                let build = Build::kustomization(files, path, kustomization)?.into();
                 return Ok(Self { path: Some(path.to_owned()), applier: None, build });
             }
         } else if helm::is_chart(files.tree, path) {
@@ -79,7 +82,7 @@ impl Unit {
             let object = |it: Document| if it.kind().is_empty() { helm::loose(name, it) } else { Object::new(it) };
             contents.objects = files.documents(path, &mut contents.problems).into_iter().map(object).collect();
         }
-        Ok(Self { path: Some(path.to_owned()), applier: None, build: Build::of(files, contents) })
+        Ok(Self { path: Some(path.to_owned()), applier: None, build: Build::of(files, contents).into() })
     }
 
     /// Builds the source of an applier. `ignore` is the field of that name in Flux's source object.
@@ -99,7 +102,7 @@ impl Unit {
                 build
             }
         };
-        Ok(Self { path: applier.directory.clone(), applier: Some(applier), build })
+        Ok(Self { path: applier.directory.clone(), applier: Some(applier), build: build.into() })
     }
 
     pub(crate) fn has_applier(&self) -> bool {

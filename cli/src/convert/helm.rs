@@ -92,7 +92,8 @@ pub(super) fn mark_used(objects: &[Object], notes: &Notes) {
 
 fn releases_in(document: &Document) -> Vec<Entry> {
     if document.group() == "helm.cattle.io" {
-        let release = json!({"metadata": {}, "spec": {"chart": {"spec": {"chart": chart_of(document, &[])}}}});
+        let chart = chart_of(document, &gitops::Objects::default()).to_owned();
+        let release = json!({"metadata": {}, "spec": {"chart": {"spec": {"chart": chart}}}});
         let Ok(mut values) = document.embedded(&["spec", "valuesContent"]).unwrap_or(Ok(Vec::new())) else {
             return Vec::new();
         };

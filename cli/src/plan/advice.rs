@@ -5,7 +5,6 @@ use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
 use gitops::Object;
-use gitops::yaml::Document;
 
 use super::helm;
 use super::options::Options;
@@ -141,8 +140,7 @@ fn command(fixes: &BTreeSet<Fix>, options: &Options, render: &str) -> String {
 
 /// The command that shows what the applier of an object would change in the cluster.
 fn diff(object: &Object, version: &Desired) -> Option<String> {
-    let is_applier = |document: &&Document| object.applied_by.as_deref() == Some(&*document.id());
-    let applier = version.entries.iter().map(|entry| &entry.document).find(is_applier)?;
+    let applier = &version.entries.applier_of(object)?.document;
     let (name, namespace) = (quote(applier.name()), quote(applier.namespace().unwrap_or("flux-system")));
     match applier.kind() {
         "Kustomization" => {

@@ -16,8 +16,8 @@ use super::helm::{self, Remote, Source};
 use super::options::Options;
 use super::revision::Version;
 use super::{pods, rendered};
+use crate::repository::desired::Desired;
 use crate::repository::desired::inferred::{installed_as, prefixed_name};
-use crate::repository::desired::{Desired, find};
 use crate::repository::kinds::{Configuration, is_any_release, is_installation, is_load_balancer};
 
 mod fetch;
@@ -90,7 +90,9 @@ fn concerned([old, new]: [&Desired; 2]) -> BTreeMap<String, String> {
             };
             let is_read = release.is_expanded || own.has(&release.document) || is_installation(release, false);
             let is_selected = selectors_differ && pods::is_selected(version, release);
-            if !is_read && (is_selected || !helm::releases(other).any(is_same)) {
+            if !is_read
+                && (is_selected || !helm::releases_with_id(other, &release.document.id()).into_iter().any(is_same))
+            {
                 found.insert(release.document.id(), release.document.qualified_title());
             }
         }
@@ -100,12 +102,15 @@ fn concerned([old, new]: [&Desired; 2]) -> BTreeMap<String, String> {
 
 /// The repository's objects that the `valuesFrom` of a release names, and those from which a controller makes them.
 fn values_from<'a>(Object { document, .. }: &Object, version: &'a Desired) -> Vec<&'a Value> {
-    let names = Vec::from_iter(items(&document.value["spec"]["valuesFrom"]).filter_map(|it| it["name"].as_str()));
-    let is_named = |it: &&Document| {
-        let name = if ["ConfigMap", "Secret"].contains(&it.kind()) { Some(it.name()) } else { it.secret_name() };
-        name.is_some_and(|name| names.contains(&name))
-    };
-    version.entries.iter().map(|it| &it.document).filter(is_named).map(|it| &it.value).collect()
+    let mut sources = Vec::new();
+    for name in items(&document.value["spec"]["valuesFrom"]).filter_map(|reference| reference["name"].as_str()) {
+        for Object { document: source, .. } in version.entries.named(name, document.namespace()) {
+            if ["ConfigMap", "Secret"].contains(&source.kind()) || source.secret_name() == Some(name) {
+                sources.push(&source.value);
+            }
+        }
+    }
+    sources
 }
 
 impl Renderer<'_> {
@@ -116,8 +121,7 @@ impl Renderer<'_> {
         versions: [&Desired; 2],
         flags: &[Vec<String>; 2],
     ) -> anyhow::Result<[Vec<Document>; 2]> {
-        let releases =
-            versions.map(|version| Vec::from_iter(helm::releases(version).filter(|it| it.document.id() == id)));
+        let releases = versions.map(|version| helm::releases_with_id(version, id));
         ensure!(
             releases.iter().all(|it| it.len() <= 1),
             "several releases have this name; choose a cluster with --path"
@@ -152,7 +156,7 @@ impl Renderer<'_> {
     ) -> anyhow::Result<Vec<Document>> {
         let document = &release.document;
         ensure!(!helm::is_patched(document), "Helm does not apply its post-renderers or patches");
-        let config = find(&version.entries, "HelmChartConfig", document.name(), document.namespace());
+        let config = version.entries.find("HelmChartConfig", document.name(), document.namespace());
         ensure!(config.is_none(), "Helm does not read its HelmChartConfig");
         let values = helm::complete_values(release, version, self.secrets.as_deref())?;
         let program = self.helm.as_mut().map_err(|error| anyhow!("{error:#}"))?;

@@ -31,7 +31,7 @@ impl ClusterChange {
         let Self { old, new, files, .. } = self;
         (new.has_errors() && !new.is_sealed())
             || (old.entries.len(), old.unread.len()) != (new.entries.len(), new.unread.len())
-            || !old.entries.iter().zip(&new.entries).all(|(old, new)| old.is_same(new))
+            || !old.entries.iter().zip(new.entries.iter()).all(|(old, new)| old.is_same(new))
             || files.iter().any(Line::is_unverified)
     }
 }

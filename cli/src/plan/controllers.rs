@@ -9,8 +9,8 @@ use gitops::{Object, diff};
 use serde_json::json;
 
 use super::values::is_controller_switch;
+use crate::repository::desired::Desired;
 use crate::repository::desired::inferred::chart_of;
-use crate::repository::desired::{Desired, find};
 use crate::repository::kinds::is_gateway;
 use crate::repository::values::all_values;
 
@@ -23,7 +23,7 @@ const MIN_WORD: usize = 4;
 pub(super) fn words<'a>(version: &'a Desired, object: &'a Document) -> Vec<&'a str> {
     let class = |kind, name_field: &str, controller_field: &str| {
         let name = object.value["spec"][name_field].as_str()?;
-        let class = find(&version.entries, kind, name, None);
+        let class = version.entries.find(kind, name, None);
         class.and_then(|class| class.document.value["spec"][controller_field].as_str()).or(Some(name))
     };
     let name = class("GatewayClass", "gatewayClassName", "controllerName")
@@ -41,7 +41,7 @@ pub(super) fn is_controller(version: &Desired, source: &Object, words: &BTreeSet
     let is_named = |word: &&str| names.contains(word) || distinctive(chart).any(|own| word.starts_with(own));
     let has_switch = || {
         let values =
-            all_values(source, |kind, name| Some(&find(&version.entries, kind, name, document.namespace())?.document));
+            all_values(source, |kind, name| Some(&version.entries.find(kind, name, document.namespace())?.document));
         diff::fields(&values.merged, &json!({}))
             .iter()
             .any(|it| it.values[0] == Some(&json!(true)) && is_controller_switch(&it.field))

@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
-use gitops::Object;
 use gitops::helm::parameter_layer;
 use gitops::substitute::values_of;
 use gitops::yaml::Document;
 use gitops::yaml::field::{items, merge, text};
+use gitops::{Object, Objects};
 use serde_json::Value;
 
 use super::clusters::ClusterChange;
 use crate::output::list;
-use crate::repository::desired::{Desired, find};
+use crate::repository::desired::Desired;
 use crate::repository::kinds::is_any_release;
 use crate::repository::values::{all_values, supplies};
 
@@ -75,9 +75,9 @@ pub(super) fn complete_values(
 /// values cannot be read. A chart that is rendered with a part of its values may lack a Service in both versions.
 fn merged(release: &Object, version: &Desired, secrets: Option<&[Document]>) -> Option<(Value, Vec<String>)> {
     let (spec, namespace) = (&release.document.value["spec"], release.document.namespace());
-    let given = Vec::from_iter(secrets.into_iter().flatten().cloned().map(Object::new));
+    let given = Objects::from_iter(secrets.into_iter().flatten().cloned().map(Object::new));
     let source = |kind: &str, name: &str| {
-        Some(&find(&given, kind, name, namespace).or_else(|| find(&version.entries, kind, name, namespace))?.document)
+        Some(&given.find(kind, name, namespace).or_else(|| version.entries.find(kind, name, namespace))?.document)
     };
     let (mut values, mut missing) = (all_values(release, source).merged, Vec::new());
     for reference in items(&spec["valuesFrom"]) {
@@ -138,6 +138,11 @@ pub(super) fn releases(version: &Desired) -> impl Iterator<Item = &Object> {
     version.entries.iter().filter(|it| is_any_release(&it.document) && it.left_out.is_none())
 }
 
+/// The applied definitions of the release with this ID.
+pub(super) fn releases_with_id<'a>(version: &'a Desired, id: &str) -> Vec<&'a Object> {
+    version.entries.with_id(id).filter(|release| release.left_out.is_none()).collect()
+}
+
 fn name_of(side: &str, release: &Document) -> String {
     format!("{side}:{}/{}", release.namespace().unwrap_or("default"), release.name())
 }
@@ -150,7 +155,7 @@ fn reference(release: &Document) -> &Value {
 /// The HelmRepository or OCIRepository of a HelmRelease.
 fn source<'a>(release: &Document, version: &'a Desired) -> Option<&'a Document> {
     let field = |name: &str| reference(release)[name].as_str();
-    Some(&find(&version.entries, field("kind")?, field("name")?, field("namespace").or(release.namespace()))?.document)
+    Some(&version.entries.find(field("kind")?, field("name")?, field("namespace").or(release.namespace()))?.document)
 }
 
 impl Source {
@@ -164,7 +169,7 @@ impl Source {
 
 impl Remote {
     /// The chart of a release, if the manifests have its URL.
-    pub(super) fn of(Object { document, applied_by, .. }: &Object, version: &Desired) -> Option<Self> {
+    pub(super) fn of(release @ Object { document, .. }: &Object, version: &Desired) -> Option<Self> {
         let (spec, reference) = (&document.value["spec"], reference(document));
         let source = source(document, version).map_or(&Value::Null, |it| &it.value["spec"]);
         let (fields, pin) = (spec["chart"].get("spec").unwrap_or(spec), &source["ref"]);
@@ -180,7 +185,7 @@ impl Remote {
         }
         let chart =
             fields["chart"].as_str().filter(|_| reference.is_null() || reference["kind"] == "HelmRepository")?;
-        let appliers = version.entries.iter().filter(|it| applied_by.as_deref() == Some(&*it.document.id()));
+        let appliers = version.entries.applier_of(release).into_iter();
         let argo = appliers.flat_map(|it| gitops::sources(&it.document)).find(|it| it.value["chart"] == chart);
         let url = [&source["url"], &spec["repo"], &spec["options"]["repo"]]
             .into_iter()

@@ -1,10 +1,10 @@
 //! Finds out how each object bears on addresses: by itself, or because something that has an address depends on it.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use gitops::yaml::Document;
 use gitops::yaml::field::{for_each_string, items};
-use gitops::{Object, is_applier};
+use gitops::{Index, Object, is_applier};
 use operator_core::address::ServiceFacts;
 use serde_json::Value;
 
@@ -92,7 +92,9 @@ pub(super) fn own_roles(version: &Desired, live: Option<&[ServiceFacts]>) -> Vec
     let mut roles: Vec<_> = (0..version.entries.len()).map(|index| own_role(version, index, &cluster)).collect();
     let has_service = |role: Role| [Role::Service, Role::Release, Role::Controlled].contains(&role);
     let documents = || version.entries.iter().map(|entry| &entry.document);
-    let subjects: Vec<_> = documents().zip(&roles).filter(|(_, role)| has_service(**role)).map(|it| it.0).collect();
+    let subjects = documents().zip(&roles).filter(|(_, role)| has_service(**role));
+    let places_of_subjects: HashSet<_> =
+        subjects.map(|(subject, _)| (subject.namespace(), subject.directory())).collect();
     let ranges = version.ranges();
     for (document, role) in documents().zip(&mut roles).filter(|(_, role)| **role == Role::Application) {
         let group = document.group();
@@ -102,15 +104,13 @@ pub(super) fn own_roles(version: &Desired, live: Option<&[ServiceFacts]>) -> Vec
         }
         let text = document.value.to_string();
         let is_applier = ["\"Kustomization\"", "kind: Kustomization"].iter().any(|it| text.contains(it));
-        let is_beside =
-            |it: &&Document| it.namespace() == document.namespace() && it.directory() == document.directory();
         let may_have_service = !is_unknown
             || text.contains("fleet.cattle.io")
             || (is_applier && (!cluster.unclaimed.is_empty() || may_apply_load_balancer(version, document)))
             || (text.contains("HelmRelease") && names_load_balancer_chart(&text))
             || mentions_service(&text)
             || has_address(&text, &ranges)
-            || subjects.iter().any(is_beside)
+            || places_of_subjects.contains(&(document.namespace(), document.directory()))
             || document.namespace().is_some_and(|name| cluster.unclaimed.contains(&name));
         if may_have_service {
             *role = Role::Unrecognized;
@@ -271,15 +271,16 @@ fn acts_on_services(policy: &Value) -> bool {
 
 /// Adds the roles of everything on which the objects at `holders`, the unread sources and the controllers depend.
 pub(super) fn with_dependencies(version: &Desired, own: &[Role], holders: Vec<usize>) -> Vec<Role> {
+    let targets = targets(version);
     let with = |role| (0..own.len()).filter(move |index| own[*index] == role);
-    let mut roles = follow(version, own, holders.into_iter());
-    for (behind, role) in follow(version, own, with(Role::Controller)).into_iter().zip(&mut roles) {
+    let mut roles = follow(version, &targets, own, holders.into_iter());
+    for (behind, role) in follow(version, &targets, own, with(Role::Controller)).into_iter().zip(&mut roles) {
         // A controller's sources only select its version, but pruning or a deleted Namespace would remove it.
         if *role == Role::Application {
             *role = if matches!(behind, Role::Dependency | Role::Values) { Role::BehindUnread } else { behind };
         }
     }
-    for (behind, role) in follow(version, own, with(Role::Unread)).into_iter().zip(&mut roles) {
+    for (behind, role) in follow(version, &targets, own, with(Role::Unread)).into_iter().zip(&mut roles) {
         if *role == Role::Application && behind != Role::Application {
             *role = Role::BehindUnread;
         }
@@ -287,20 +288,25 @@ pub(super) fn with_dependencies(version: &Desired, own: &[Role], holders: Vec<us
     roles
 }
 
-/// Follows the references of the objects at `subjects`, directly or not, and gives each object that it reaches a role.
-fn follow(version: &Desired, own: &[Role], subjects: impl Iterator<Item = usize>) -> Vec<Role> {
-    let (mut roles, mut by_name) = (own.to_vec(), HashMap::<_, Vec<_>>::new());
+/// The position of each object, by the name that an [`Edge`] gives for it.
+fn targets(version: &Desired) -> Index<usize> {
+    let mut targets = Index::default();
     for (index, Object { document, .. }) in version.entries.iter().enumerate() {
         let group = document.name().split_once('.').filter(|_| document.kind() == "CustomResourceDefinition");
         let cluster = (document.value["metadata"]["labels"][ARGO_CLUSTER] == "cluster").then_some(ARGO_CLUSTER);
         let name = cluster.or(document.secret_name()).or(group.map(|it| it.1)).unwrap_or(document.name());
-        by_name.entry(name).or_default().push(index);
+        targets.insert(name, document.namespace(), index);
     }
+    targets
+}
+
+/// Follows the references of the objects at `subjects`, directly or not, and gives each object that it reaches a role.
+fn follow(version: &Desired, targets: &Index<usize>, own: &[Role], subjects: impl Iterator<Item = usize>) -> Vec<Role> {
+    let mut roles = own.to_vec();
     let mut pending: VecDeque<_> = subjects.collect();
     while let Some(from) = pending.pop_front() {
         let edges = edges(&version.entries[from], roles[from]);
-        for (edge, to) in
-            edges.iter().flat_map(|it| by_name.get(it.name).into_iter().flatten().map(move |to| (it, *to)))
+        for (edge, to) in edges.iter().flat_map(|edge| targets.get(edge.name, edge.namespace).map(move |to| (edge, to)))
         {
             let Some(role) = edge.role_of(&version.entries[to]).filter(|_| !own[to].is_subject()) else { continue };
             // An object may be reached in two ways, and a dependency has the fewest harmless fields.
@@ -327,11 +333,8 @@ struct Edge<'a> {
 impl Edge<'_> {
     /// The role that an object of this name gets, if it is the one that is meant.
     fn role_of(&self, Object { document, .. }: &Object) -> Option<Role> {
-        let is_there = self.namespace.zip(document.namespace()).is_none_or(|(wanted, its)| wanted == its);
         let is_data = ["ConfigMap", "Secret"].contains(&document.kind());
-        if !is_there {
-            None
-        } else if self.role == Role::Applier {
+        if self.role == Role::Applier {
             let role = if is_applier(document) { Role::Applier } else { Role::Expanded };
             (self.kind == Some(&*document.id())).then_some(role)
         } else if self.kind.map_or(is_data, |kind| kind == document.kind()) {

@@ -10,8 +10,8 @@ use gitops::yaml::field::{for_each_string, items};
 use serde_json::{Value, json};
 
 use super::roles::Role;
+use crate::repository::desired::Desired;
 use crate::repository::desired::inferred::APPLIER_WORDS;
-use crate::repository::desired::{Desired, find};
 use crate::repository::kinds::is_any_release;
 use crate::repository::values::{Values, all_values};
 
@@ -67,7 +67,7 @@ impl<'a> View<'a> {
     fn merge_values(&mut self, version: &'a Desired, release: &Object) {
         let mut variables = Vec::new();
         self.values = all_values(release, |kind, name| {
-            let source = find(&version.entries, kind, name, release.document.namespace())?;
+            let source = version.entries.find(kind, name, release.document.namespace())?;
             variables.extend(&source.variables);
             Some(&source.document)
         });

@@ -6,7 +6,7 @@ use std::path::Path;
 use gitops::substitute::{Unset, Variable};
 use gitops::yaml::field::{follow, items};
 use gitops::yaml::{self, Document, Place};
-use gitops::{Accuracy, Contents, LeftOut, Object as Entry, Problem, is_kustomization};
+use gitops::{Accuracy, Contents, LeftOut, Object as Entry, Objects, Problem, is_kustomization};
 use operator_core::address::input::request::Request;
 use operator_core::address::{AddressRange, ServiceFacts, ServiceKey};
 use operator_core::simulation::Commit;
@@ -113,7 +113,7 @@ pub(crate) struct Desired {
     /// An object is defined twice with different content, as in a directory with several clusters.
     pub(crate) is_ambiguous: bool,
     /// Every object of the cluster.
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) entries: Objects,
 }
 
 impl Desired {
@@ -121,6 +121,7 @@ impl Desired {
     pub(crate) fn collect(contents: Contents, namespace: Option<&str>) -> Self {
         let Contents { objects: mut entries, problems } = contents;
         entries.retain(|entry| entry.left_out != Some(LeftOut::Foreign) || !is_lbstack(&entry.document));
+        let entries = Objects::from_iter(entries);
         let mut desired = Self { configuration: Configuration::among(&entries), ..Self::default() };
         problems.into_iter().for_each(|problem| desired.add_problem(problem));
         let stack = entries.iter().find(|entry| is_lbstack(&entry.document));
@@ -178,7 +179,7 @@ impl Desired {
         let (kind, name) = (document.kind(), document.name());
         (kind == STACK && self.stack().is_some())
             || self.object(kind, name).is_some()
-            || find(&self.entries, kind, name, self.namespace.as_deref()).is_some()
+            || self.entries.find(kind, name, self.namespace.as_deref()).is_some()
     }
 
     /// Adds an object that is in the cluster and is managed elsewhere.
@@ -198,7 +199,7 @@ impl Desired {
         let layers = self.objects.iter().flat_map(|object| &object.layers).filter(|layer| layer.prefix.is_empty());
         let layers: Vec<_> = layers.map(|layer| json!({"spec": layer.document.value})).collect();
         for name in values.chain(&layers).flat_map(references).collect::<BTreeSet<_>>() {
-            let source = |kind| find(&self.entries, kind, name, self.namespace.as_deref()).map(|entry| &entry.document);
+            let source = |kind| self.entries.find(kind, name, self.namespace.as_deref()).map(|entry| &entry.document);
             manifests.extend(source("ConfigMap").map(|found| found.value.clone()));
             manifests.push(secrets::stored(name, source("Secret")));
         }
@@ -238,11 +239,11 @@ impl Desired {
         self.has_errors() && own.flat_map(|entry| &entry.variables).any(is_secret)
     }
 
-    fn add_release(&mut self, release: &Entry, entries: &[Entry]) {
+    fn add_release(&mut self, release: &Entry, entries: &Objects) {
         let mut findings = text_errors(release, |field| field.starts_with("spec.values.stack"));
         let mut used: Vec<&Entry> = Vec::new();
         let lookup = |kind: &str, name: &str| {
-            let source = find(entries, kind, name, release.document.namespace())?;
+            let source = entries.find(kind, name, release.document.namespace())?;
             used.push(source);
             Some(&source.document)
         };
@@ -330,7 +331,7 @@ impl Desired {
         let strongest = stack.layers.len();
         for reference in items(&stack.document.value["spec"]["valuesFrom"]) {
             let name = reference["name"].as_str().unwrap_or_default();
-            let Some(source) = find(&self.entries, "ConfigMap", name, self.namespace.as_deref()) else { continue };
+            let Some(source) = self.entries.find("ConfigMap", name, self.namespace.as_deref()) else { continue };
             let key = reference["valuesKey"].as_str().unwrap_or("values.yaml");
             let field = format!("data.{key}");
             self.findings.extend(text_errors(source, |found| found == field));
@@ -374,14 +375,6 @@ fn why_unread(entry: &Entry) -> Option<String> {
         let guess = entry.guesses.iter().find(|guess| guess.accuracy == Accuracy::Skipped)?;
         let failure = guess.failure.as_ref().filter(|_| mentions_load_balancer(&entry.document.value))?;
         Some(format!("{} at {} affects it, but {failure}", guess.field, guess.place))
-    })
-}
-
-/// An object of some kind. One without a namespace is taken to be in every namespace.
-pub(crate) fn find<'a>(entries: &'a [Entry], kind: &str, name: &str, namespace: Option<&str>) -> Option<&'a Entry> {
-    entries.iter().find(|Entry { document, .. }| {
-        let is_here = document.namespace().zip(namespace).is_none_or(|(its, ours)| its == ours);
-        document.kind() == kind && document.name() == name && is_here
     })
 }
 

@@ -6,12 +6,12 @@ use crds::names::annotation::LOAD_BALANCER_IPS;
 use gitops::substitute::has_variable;
 use gitops::yaml::field::{items, join, merge, nest, text};
 use gitops::yaml::{Document, is_template};
-use gitops::{Object, helm};
+use gitops::{Object, Objects, helm};
 use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::{ServiceFacts, ServiceKey};
 use serde_json::{Value, json};
 
-use super::{Desired, Service, find, service, why_unread};
+use super::{Desired, Service, service, why_unread};
 use crate::repository::kinds::{is_any_release, is_gateway, is_load_balancer_type};
 use crate::repository::unread::Unread;
 use crate::repository::unread::{LoadBalancer, Owner};
@@ -75,7 +75,7 @@ pub(crate) struct ServiceSource {
 
 impl Desired {
     /// Adds the Services that can be inferred from `entries[index]`, and the object itself as unread.
-    pub(super) fn add_source(&mut self, index: usize, entries: &[Object]) {
+    pub(super) fn add_source(&mut self, index: usize, entries: &Objects) {
         let (entry, document) = (&entries[index], &entries[index].document);
         let (spec, owner) = (&document.value["spec"], owner_of(entry));
         let mut values = Values { layers: vec![document.clone()], ..Values::default() };
@@ -91,7 +91,7 @@ impl Desired {
             };
             (Vec::new(), is_known || text.contains("oadBalancer"), reason)
         } else if is_any_release(document) {
-            values = all_values(entry, |kind, name| Some(&find(entries, kind, name, document.namespace())?.document));
+            values = all_values(entry, |kind, name| Some(&entries.find(kind, name, document.namespace())?.document));
             add_defaults(&mut values.merged, helm::dependencies(entry).chain([(chart_of(document, entries), "")]));
             let templates = text(&spec["templates"]).replace("\\\"", "");
             let all = templates.clone() + &values.merged.to_string();
@@ -170,9 +170,9 @@ pub(crate) fn owner_of(Object { document, opaque, .. }: &Object) -> Owner {
 }
 
 /// The name of a release's chart. A `HelmChartConfig` of k3s is named after its chart.
-pub(crate) fn chart_of<'a>(release: &'a Document, entries: &'a [Object]) -> &'a str {
+pub(crate) fn chart_of<'a>(release: &'a Document, entries: &'a Objects) -> &'a str {
     let (spec, namespace) = (&release.value["spec"], release.namespace());
-    let source = spec["chartRef"]["name"].as_str().and_then(|name| find(entries, "OCIRepository", name, namespace));
+    let source = spec["chartRef"]["name"].as_str().and_then(|name| entries.find("OCIRepository", name, namespace));
     let url = source.map_or(&Value::Null, |source| &source.document.value["spec"]["url"]);
     let chart = [&spec["chart"]["spec"]["chart"], url, &spec["chartRef"]["name"], &spec["chart"]];
     let configured = (release.kind() == "HelmChartConfig").then(|| release.name());
