@@ -5,6 +5,7 @@ pub(crate) mod finding;
 pub(crate) mod kinds;
 pub(crate) mod read;
 pub(crate) mod schema;
+pub(crate) mod services;
 pub(crate) mod unread;
 pub(crate) mod validate;
 pub(crate) mod values;

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::notes::{FROM_CLUSTER, Notes};
 use super::source::{Field, Object, of_kind};
-use crate::repository::desired::inferred::chart_of;
+use crate::repository::services::inferred::chart_of;
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
 const CHARTS: [&str; 5] = ["cilium", "kube-vip-cloud-provider", "kube-vip", "metallb", "purelb"];

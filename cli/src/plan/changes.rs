@@ -13,8 +13,8 @@ use super::context::{Context, Side};
 use super::pods;
 use super::roles::{self, Role};
 use super::view::View;
-use crate::repository::desired::{inferred, service};
 use crate::repository::kinds::is_core;
+use crate::repository::services::{inferred, manifest};
 
 /// How an object differs. One edited object can have several changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,7 +171,7 @@ fn by_identity<'a>(sides: &[Side<'a>]) -> BTreeMap<String, &'a Object> {
 /// Whether only the new version applies an object, which is then new to the cluster. A Service whose request changes as
 /// well does not count, because someone may have applied its old form by hand.
 fn is_adopted(old: &Object, new: &Object) -> bool {
-    let is_request = |edit: &Edit<'_>| is_core(&old.document, "Service") && service::affects_address(&edit.field);
+    let is_request = |edit: &Edit<'_>| is_core(&old.document, "Service") && manifest::affects_address(&edit.field);
     (old.left_out.is_some() && new.left_out.is_none())
         && (!old.variables.is_empty() || !diff::fields(&old.document.value, &new.document.value).iter().any(is_request))
 }

@@ -17,8 +17,8 @@ use super::options::Options;
 use super::revision::Version;
 use super::{pods, rendered};
 use crate::repository::desired::Desired;
-use crate::repository::desired::inferred::{installed_as, prefixed_name};
-use crate::repository::kinds::{Configuration, is_any_release, is_installation, is_load_balancer};
+use crate::repository::kinds::{Configuration, is_any_release, is_installation, is_load_balancer, is_workload};
+use crate::repository::services::inferred::{installed_as, prefixed_name};
 
 mod fetch;
 mod program;
@@ -182,7 +182,7 @@ impl Renderer<'_> {
             "its chart installs further releases or applications"
         );
         ensure!(
-            output.iter().any(pods::is_workload) || !pods::is_selected(version, release),
+            output.iter().any(is_workload) || !pods::is_selected(version, release),
             "a load balancer may select its pods, and Helm's output shows none"
         );
         output.iter_mut().zip(&again).for_each(|(first, second)| mask_random(&mut first.value, &second.value));

@@ -9,8 +9,8 @@ use super::outcome::{Assessment, Fix, Line};
 use super::roles::Role;
 use super::view::View;
 use crate::repository::desired::Desired;
-use crate::repository::desired::inferred::chart_of;
 use crate::repository::kinds::is_any_release;
+use crate::repository::services::inferred::chart_of;
 
 const CHART: &str = "cilium";
 

@@ -8,8 +8,9 @@ use operator_core::address::{ServiceFacts, ServiceKey};
 use super::announcements::Node;
 use super::roles::Role;
 use super::values::is_within;
-use crate::repository::desired::inferred::{self, ServiceSource};
-use crate::repository::desired::{Desired, Service, service};
+use crate::repository::desired::Desired;
+use crate::repository::services::inferred::ServiceSource;
+use crate::repository::services::{Service, blocks, manifest};
 
 /// The fields that the simulation reads, besides the request of a Service.
 const INPUTS: [(Role, &str, &str); 6] = [
@@ -58,7 +59,7 @@ impl Context<'_> {
             field.strip_prefix(prefix).is_some_and(|rest| names.split(' ').any(|name| is_within(rest, name)))
         };
         INPUTS.iter().filter(|input| input.0 == role).any(is_listed)
-            || (role == Role::Service && service::affects_address(field))
+            || (role == Role::Service && manifest::affects_address(field))
             || (matches!(role, Role::Release | Role::Controlled) && self.reads_inferred(sides, field))
     }
 
@@ -77,10 +78,10 @@ impl Context<'_> {
     fn reads_inferred(&self, [old, new]: [Side<'_>; 2], field: &str) -> bool {
         let field = field.strip_prefix("spec.values.").unwrap_or(field);
         let is_seen = |service: &Service| {
-            let (key, block) = (&service.facts.key, service.origin.as_ref().map_or("", |origin| &origin.field));
+            let (key, block) = (&service.facts.key, service.origin().map_or("", |origin| &origin.field));
             let is_inside = field.strip_prefix(block).is_some_and(|rest| block.is_empty() || rest.starts_with('.'));
             match self.old.services.get(key).zip(self.new.services.get(key)) {
-                Some((old, new)) => is_inside && old.facts != new.facts && inferred::is_request(field),
+                Some((old, new)) => is_inside && old.facts != new.facts && blocks::is_request(field),
                 // Many charts rename their only Service when they get a second one, so only a removal is seen.
                 None => is_inside && !block.is_empty() && self.old.services.contains_key(key),
             }
@@ -93,5 +94,5 @@ impl Context<'_> {
 /// The Services that were inferred from an object.
 pub(super) fn inferred_from<'a>(version: &'a Desired, source: &Object) -> impl Iterator<Item = &'a Service> {
     let title = source.document.qualified_title();
-    version.services.values().filter(move |it| it.origin.as_ref().is_some_and(|origin| origin.object == title))
+    version.services.values().filter(move |it| it.origin().is_some_and(|origin| origin.object == title))
 }

@@ -10,8 +10,8 @@ use serde_json::json;
 
 use super::values::is_controller_switch;
 use crate::repository::desired::Desired;
-use crate::repository::desired::inferred::chart_of;
 use crate::repository::kinds::is_gateway;
+use crate::repository::services::inferred::chart_of;
 use crate::repository::values::all_values;
 
 /// Parts of the names of classes and controllers that name no product.

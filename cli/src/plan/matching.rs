@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use operator_core::address::{ServiceFacts, ServiceKey};
 
 use super::outcome::{Assessment, Fix, Line};
-use crate::repository::desired::service::named_addresses;
-use crate::repository::desired::{Desired, Service};
+use crate::repository::desired::Desired;
+use crate::repository::services::manifest::named_addresses;
+use crate::repository::services::{Certainty, Service};
 
 /// The result of matching.
 #[derive(Default)]
@@ -27,7 +28,7 @@ pub(super) fn adopt(old: &mut Desired, new: &mut Desired, live: &[ServiceFacts])
             |facts: &&ServiceFacts| !matches.matched.contains(&facts.key) && !old.services.contains_key(&facts.key);
         let Some(facts) = find(former, is_only, live.iter().filter(is_free)) else {
             if edited.is_none_or(|edited| edited.facts != former.facts) {
-                let object = format!("Service of {}", former.origin.as_ref().map_or("", |origin| &origin.object));
+                let object = format!("Service of {}", former.origin().map_or("", |origin| &origin.object));
                 let (place, reason) = (former.place.clone(), "it matches no live Service".to_owned());
                 matches.unmatched.push(Line { place, object, reason, assessment: Assessment::Unverified(Fix::Render) });
             }
@@ -58,22 +59,24 @@ pub(super) fn adopt(old: &mut Desired, new: &mut Desired, live: &[ServiceFacts])
 }
 
 fn take_inferred(version: &mut Desired) -> BTreeMap<ServiceKey, Service> {
-    version.services.extract_if(.., |_, service| service.origin.is_some()).collect()
+    version.services.extract_if(.., |_, service| service.origin().is_some()).collect()
 }
 
 fn insert(version: &mut Desired, inferred: &Service, facts: ServiceFacts) {
     let mut service = Service { facts, has_namespace: true, ..inferred.clone() };
-    service.origin.iter_mut().for_each(|origin| origin.name = service.facts.key.to_string());
+    if let Certainty::Inferred(origin) = &mut service.certainty {
+        origin.name = service.facts.key.to_string();
+    }
     version.services.entry(service.facts.key.clone()).or_insert(service);
 }
 
 fn owns(inferred: &Service, live: &ServiceFacts) -> bool {
-    inferred.origin.as_ref().is_some_and(|origin| origin.owner.owns(live))
+    inferred.origin().is_some_and(|origin| origin.owner.owns(live))
 }
 
 /// Whether no other Service was inferred from the same object.
 fn is_only_one(service: &Service, all: &BTreeMap<ServiceKey, Service>) -> bool {
-    let object = |service: &Service| service.origin.as_ref().map(|origin| origin.object.clone());
+    let object = |service: &Service| service.origin().map(|origin| origin.object.clone());
     all.values().filter(|other| object(other) == object(service)).count() == 1
 }
 
@@ -91,7 +94,7 @@ fn find<'a>(
             .iter()
             .any(|address| facts.status.addresses.contains(address) || named_addresses(facts).contains(address))
     };
-    let field = inferred.origin.as_ref().map_or("", |origin| &origin.field).to_lowercase();
+    let field = inferred.origin().map_or("", |origin| &origin.field).to_lowercase();
     let suffix =
         field.trim_end_matches(']').rsplit(['.', '[']).next().unwrap_or_default().trim_start_matches("service");
     let has_name = |facts: &ServiceFacts| !suffix.is_empty() && facts.key.name().ends_with(suffix);

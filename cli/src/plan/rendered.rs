@@ -10,11 +10,10 @@ use gitops::yaml::field::for_each_string;
 use gitops::yaml::{self, Document};
 use gitops::{Contents, LeftOut, Object};
 
-use super::pods::is_workload;
-use crate::repository::desired::inferred::{installed_as, owner_of, prefixed_name};
 use crate::repository::kinds::{
-    Configuration, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
+    Configuration, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack, is_workload,
 };
+use crate::repository::services::inferred::{installed_as, owner_of, prefixed_name};
 
 /// What flate writes in place of the value of a Secret.
 pub(super) const PLACEHOLDER: &str = "PLACEHOLDER";

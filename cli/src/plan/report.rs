@@ -240,7 +240,7 @@ pub(crate) fn several(plans: &[Plan]) -> Several<'_> {
 fn name_inferred(changes: &mut [ServiceChange], withdrawn: &mut [Withdrawal], versions: [&Desired; 2]) {
     let services = versions.into_iter().flat_map(|version| &version.services);
     let inferred: BTreeMap<_, _> =
-        services.filter(|(_, service)| service.origin.is_some()).map(|(key, it)| (key.to_string(), it)).collect();
+        services.filter(|(_, service)| service.origin().is_some()).map(|(key, it)| (key.to_string(), it)).collect();
     for change in changes {
         if let Some(service) = inferred.get(&change.service) {
             (change.service, change.inferred_from) = (service.name(), Some(service.place.clone()));

@@ -11,10 +11,10 @@ use serde_json::Value;
 use super::text::{has_address, mentions_service};
 use super::{controllers, pods};
 use crate::repository::desired::Desired;
-use crate::repository::desired::inferred::{chart_of, installed_as, names_load_balancer_chart};
 use crate::repository::kinds::{
     CHART, POLICY_GROUPS, is_any_release, is_core, is_lbstack, is_load_balancer, is_release,
 };
+use crate::repository::services::inferred::{chart_of, installed_as, names_load_balancer_chart};
 use crate::repository::unread::LoadBalancer;
 
 /// The ends of the API groups whose objects make no `LoadBalancer` Service unless they say so.
@@ -175,7 +175,7 @@ impl<'a> Live<'a> {
         let (mut by_name, services) = (HashMap::<_, Vec<_>>::new(), live.unwrap_or_default());
         services.iter().for_each(|facts| by_name.entry(facts.key.name()).or_default().push(facts));
         let has_manifest =
-            |facts: &ServiceFacts| version.services.get(&facts.key).is_some_and(|it| it.origin.is_none());
+            |facts: &ServiceFacts| version.services.get(&facts.key).is_some_and(|it| it.origin().is_none());
         let made: Vec<_> = services.iter().filter(|facts| !has_manifest(facts)).collect();
         let is_claimed = |facts: &ServiceFacts| version.sources.values().any(|source| source.owner.owns(facts));
         let unclaimed = made.iter().filter(|facts| !is_claimed(facts)).map(|facts| facts.key.namespace()).collect();

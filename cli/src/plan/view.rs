@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 
 use super::roles::Role;
 use crate::repository::desired::Desired;
-use crate::repository::desired::inferred::APPLIER_WORDS;
 use crate::repository::kinds::is_any_release;
+use crate::repository::services::inferred::APPLIER_WORDS;
 use crate::repository::values::{Values, all_values};
 
 /// The kinds of lbstack's installation that a kustomization may patch.

@@ -26,8 +26,9 @@ use super::announcements::{Node, speaker_settings};
 use super::report::Source;
 use crate::cluster::connection::Cluster;
 use crate::cluster::installation::{Installation, ledger_in};
-use crate::repository::desired::{Desired, Service, namespace_labels, service};
+use crate::repository::desired::{Desired, namespace_labels};
 use crate::repository::kinds::is_core;
+use crate::repository::services::{Service, manifest};
 
 const RESOURCES: [&str; 6] =
     ["ipaddresspools", "l2advertisements", "bgpadvertisements", "bgppeers", "bfdprofiles", "communities"];
@@ -83,7 +84,7 @@ impl World {
                     inputs.configuration = Some(*configuration);
                 }
             }
-            _ if is_core(&document, "Service") => match service::facts(&mut document) {
+            _ if is_core(&document, "Service") => match manifest::facts(&mut document) {
                 Ok(facts) => inputs.services.push(facts),
                 Err(finding) => bail!("{finding}"),
             },

@@ -7,26 +7,23 @@ use gitops::substitute::{Unset, Variable};
 use gitops::yaml::field::{follow, items};
 use gitops::yaml::{self, Document, Place};
 use gitops::{Accuracy, Contents, LeftOut, Object as Entry, Objects, Problem, is_kustomization};
-use operator_core::address::input::request::Request;
-use operator_core::address::{AddressRange, ServiceFacts, ServiceKey};
+use operator_core::address::{AddressRange, ServiceKey};
 use operator_core::simulation::Commit;
 use operator_core::stack::input::manifests::Stack;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::repository::finding::Finding;
+use crate::repository::finding::{Finding, duplicate_keys, unset_errors};
 use crate::repository::kinds::{
-    Configuration, STACK, embeds_load_balancer, is_any_release, is_core, is_gateway, is_installation, is_lbstack,
-    is_load_balancer, is_release, mentions_lbstack, mentions_load_balancer, references,
+    Configuration, STACK, installation, is_core, is_lbstack, is_release, mentions_lbstack, references,
 };
-use crate::repository::unread::LoadBalancer;
+use crate::repository::services::pods::LoadBalancers;
+use crate::repository::services::{Inventory, Service, inferred};
 use crate::repository::unread::Unread;
 use crate::repository::values::{Layer, stack_of};
 
 mod check;
-pub(crate) mod inferred;
 mod secrets;
-pub(crate) mod service;
 
 /// Words of the files that may make a Service or apply other files.
 const APP_WORDS: [&str; 5] = ["oadBalancer", "HelmRelease", "Kustomization", "kind: Gateway", "argoproj.io"];
@@ -69,17 +66,6 @@ impl Object {
     }
 }
 
-/// A Service in a manifest, or one that was inferred.
-#[derive(Clone, Debug)]
-pub(crate) struct Service {
-    pub(crate) facts: ServiceFacts,
-    pub(crate) place: Place,
-    /// The manifest names a namespace.
-    pub(crate) has_namespace: bool,
-    /// `None` if it has a manifest of its own.
-    pub(crate) origin: Option<inferred::Origin>,
-}
-
 /// Problems outside lbstack's own objects.
 #[derive(Debug, Default)]
 pub(crate) struct AppFindings {
@@ -98,7 +84,9 @@ pub(crate) struct Desired {
     pub(crate) namespace: Option<String>,
     /// The stack and the separate objects.
     pub(crate) objects: Vec<Object>,
+    /// The Services that the simulation gets.
     pub(crate) services: BTreeMap<ServiceKey, Service>,
+    pub(crate) load_balancers: LoadBalancers,
     pub(crate) namespaces: BTreeMap<String, Labels>,
     /// The problems of lbstack's own objects.
     pub(crate) findings: Vec<Finding>,
@@ -122,27 +110,32 @@ impl Desired {
         let Contents { objects: mut entries, problems } = contents;
         entries.retain(|entry| entry.left_out != Some(LeftOut::Foreign) || !is_lbstack(&entry.document));
         let entries = Objects::from_iter(entries);
-        let mut desired = Self { configuration: Configuration::among(&entries), ..Self::default() };
+        let inventory = Inventory::of(&entries);
+        let mut desired = Self {
+            configuration: Configuration::among(&entries),
+            installation: installation(&entries),
+            services: inventory.services,
+            load_balancers: LoadBalancers::new(inventory.load_balancers, &entries),
+            sources: inventory.sources,
+            unread: inventory.unread,
+            findings: inventory.warnings,
+            apps: AppFindings { malformed: inventory.malformed, unset: inventory.unset, broken: Vec::new() },
+            ..Self::default()
+        };
         problems.into_iter().for_each(|problem| desired.add_problem(problem));
-        let stack = entries.iter().find(|entry| is_lbstack(&entry.document));
-        for (index, entry) in entries.iter().enumerate() {
+
+        for entry in entries.iter() {
             let document = &entry.document;
-            desired.findings.extend(build_error(entry).filter(|_| desired.configuration.has(document)));
+            if desired.configuration.has(document) {
+                desired.findings.extend(build_error(entry));
+            }
             if is_lbstack(document) {
                 desired.findings.extend(text_errors(entry, |_| true));
                 desired.add(Object::new(document.clone()));
-            } else if is_installation(entry, stack.is_some_and(|stack| stack.applied_by == entry.applied_by)) {
-                desired.installation.insert(index);
             } else if is_release(document, &desired.configuration.charts) {
                 desired.add_release(entry, &entries);
-            } else if is_core(document, "Service") {
-                desired.add_service(entry);
             } else if is_core(document, "Namespace") {
                 desired.namespaces.insert(document.name().to_owned(), namespace_labels(&document.value));
-            } else if entry.opaque.is_some()
-                || [is_any_release, is_gateway, embeds_load_balancer].iter().any(|is| is(document))
-            {
-                desired.add_source(index, &entries);
             }
         }
         desired.entries = entries;
@@ -278,52 +271,6 @@ impl Desired {
         }
     }
 
-    fn add_service(&mut self, entry: &Entry) {
-        let document = &entry.document;
-        let (place, facts) = (document.place(), service::facts(&mut document.clone()));
-        if entry.left_out.is_none() && mentions_load_balancer(&document.value) {
-            self.findings.extend(service::unknown_fields(document));
-        }
-        let unset = unset_errors(entry, service::affects_address);
-        let has_variable_type = unset.iter().any(|finding| finding.field == "spec.type");
-        let reason = why_unread(entry).or(unset.first().map(|finding| finding.message.clone()));
-        if let Some(reason) = reason.filter(|_| is_load_balancer(document) || has_variable_type) {
-            self.apps.unset.extend(unset.into_iter().filter(|_| why_unread(entry).is_none() && !has_variable_type));
-            return self.leave_out(entry, Unread::of(document, reason), facts.ok().map(|facts| facts.key));
-        }
-        if is_load_balancer(document) {
-            self.apps.malformed.extend(duplicate_keys(document).chain(facts.clone().err()));
-            let is_assumed = entry.variables.iter().any(|it| it.is_default && service::affects_address(&it.field));
-            let is_guessed = is_assumed || document.is_encrypted() || entry.bases().next().is_some();
-            self.unread.extend(is_guessed.then(|| Unread::of(document, "its request is a guess")));
-        }
-        if let (Ok(facts), None) = (facts, &entry.left_out) {
-            let service = Service { facts, place, has_namespace: document.namespace().is_some(), origin: None };
-            let refusal = Request::of(&service.facts).err().filter(|_| service.facts.load_balancer);
-            self.apps.malformed.extend(refusal.map(|refusal| service.error(refusal.message)));
-            self.insert(entry, service);
-        }
-    }
-
-    /// Records a `LoadBalancer` Service of `entry` that the simulation does not get.
-    fn leave_out(&mut self, entry: &Entry, unread: Unread, service: Option<ServiceKey>) {
-        let load_balancer = if entry.left_out.is_some() { LoadBalancer::Unapplied } else { LoadBalancer::Known };
-        self.unread.push(Unread { load_balancer, service, ..unread });
-    }
-
-    /// Adds a Service. A second one of the same name, as in another overlay, is left out.
-    fn insert(&mut self, entry: &Entry, service: Service) {
-        let key = service.facts.key.clone();
-        match self.services.get(&key) {
-            None => _ = self.services.insert(key, service),
-            Some(first) if first.facts == service.facts || !service.facts.load_balancer => {}
-            Some(first) => {
-                let (object, why) = (format!("Service {}", service.name()), format!("{} defines it too", first.place));
-                self.leave_out(entry, Unread::new(service.place, object, why), Some(key));
-            }
-        }
-    }
-
     /// Makes the ConfigMaps of the stack's `valuesFrom` its weakest layers. The operator reports those that are missing.
     fn add_values(&mut self) {
         let Some(stack) = self.objects.iter_mut().find(|object| object.document.kind() == STACK) else { return };
@@ -369,37 +316,7 @@ fn build_error(Entry { document, guesses, .. }: &Entry) -> Option<Finding> {
     Some(Finding::at(guess.place.clone(), message))
 }
 
-/// Why the Services of an object cannot be taken as they are written.
-fn why_unread(entry: &Entry) -> Option<String> {
-    entry.left_out.map(|why| why.to_string()).or_else(|| {
-        let guess = entry.guesses.iter().find(|guess| guess.accuracy == Accuracy::Skipped)?;
-        let failure = guess.failure.as_ref().filter(|_| mentions_load_balancer(&entry.document.value))?;
-        Some(format!("{} at {} affects it, but {failure}", guess.field, guess.place))
-    })
-}
-
 /// Repeated keys, and variables without a value in the fields that `matters` selects.
 fn text_errors(entry: &Entry, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
     unset_errors(entry, matters).into_iter().chain(duplicate_keys(&entry.document)).collect()
-}
-
-/// Passwords need no value.
-fn unset_errors(entry: &Entry, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
-    let is_needed = |it: &&Variable| it.unset.is_some() && matters(&it.field) && !it.field.ends_with(".password");
-    let errors = entry.variables.iter().filter(is_needed).map(|Variable { field, name, unset, .. }| {
-        let message = if *unset == Some(Unset::NoPostBuild) {
-            format!("${{{name}}} stays in the text, default and all; give the Flux Kustomization a postBuild variable")
-        } else {
-            format!("${{{name}}} has no value; pass --var {name}=VALUE or --vars-from FILE")
-        };
-        Finding::error(&entry.document, field, message)
-    });
-    errors.collect()
-}
-
-fn duplicate_keys(document: &Document) -> impl Iterator<Item = Finding> {
-    document.duplicate_keys.iter().map(|(key, line)| {
-        let finding = Finding::error(document, "", format!("the key {key} is given twice; remove one"));
-        Finding { place: Place { line: *line, ..document.place() }, ..finding }
-    })
 }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use gitops::Object;
+use gitops::substitute::{Unset, Variable};
 use gitops::yaml::{self, Document, Place};
 use serde::Serialize;
 
@@ -73,4 +75,25 @@ impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.place, self.description())
     }
+}
+
+/// The variables without a value in the fields that `matters` selects. Passwords need no value.
+pub(super) fn unset_errors(entry: &Object, matters: impl Fn(&str) -> bool) -> Vec<Finding> {
+    let is_needed = |it: &&Variable| it.unset.is_some() && matters(&it.field) && !it.field.ends_with(".password");
+    let errors = entry.variables.iter().filter(is_needed).map(|Variable { field, name, unset, .. }| {
+        let message = if *unset == Some(Unset::NoPostBuild) {
+            format!("${{{name}}} stays in the text, default and all; give the Flux Kustomization a postBuild variable")
+        } else {
+            format!("${{{name}}} has no value; pass --var {name}=VALUE or --vars-from FILE")
+        };
+        Finding::error(&entry.document, field, message)
+    });
+    errors.collect()
+}
+
+pub(super) fn duplicate_keys(document: &Document) -> impl Iterator<Item = Finding> {
+    document.duplicate_keys.iter().map(|(key, line)| {
+        let finding = Finding::error(document, "", format!("the key {key} is given twice; remove one"));
+        Finding { place: Place { line: *line, ..document.place() }, ..finding }
+    })
 }

@@ -127,6 +127,19 @@ impl Configuration {
     }
 }
 
+/// The positions of the objects that install lbstack's operator.
+pub(crate) fn installation(objects: &[Object]) -> BTreeSet<usize> {
+    let own = objects.iter().filter(|object| is_lbstack(&object.document));
+    let appliers = BTreeSet::from_iter(own.map(|object| &object.applied_by));
+    let is_part = |object: &Object| is_installation(object, appliers.contains(&object.applied_by));
+    (0..objects.len()).filter(|position| is_part(&objects[*position])).collect()
+}
+
+/// Whether an object has a template of pods that keep running, as a Deployment does.
+pub(crate) fn is_workload(document: &Document) -> bool {
+    document.value["spec"]["template"]["metadata"]["labels"].is_object() && document.group() != "batch"
+}
+
 /// Whether an object is part of lbstack's installation: its CRDs, operator, RBAC and policies, or their remote source.
 /// A mirror may have dropped the name from the URL of `install.yaml`, so `is_beside_stack` counts too.
 pub(crate) fn is_installation(Object { document, opaque, .. }: &Object, is_beside_stack: bool) -> bool {

@@ -1,5 +1,7 @@
 //! Parts of a repository that may make Services which the commands cannot see.
 
+use std::collections::BTreeSet;
+
 use gitops::yaml::{Document, Place};
 use operator_core::address::{ServiceFacts, ServiceKey};
 use serde::Serialize;
@@ -81,6 +83,11 @@ impl Owner {
             let is_there = mark.namespace.as_deref().zip(found).is_none_or(|(wanted, found)| wanted == found);
             label(&mark.name.0).is_some_and(|name| name == mark.name.1) && is_there
         })
+    }
+
+    /// The names that the marks give to the owner.
+    pub(crate) fn names(&self) -> BTreeSet<&str> {
+        self.0.iter().map(|mark| mark.name.1.as_str()).collect()
     }
 
     /// The labels of all marks.

@@ -106,6 +106,11 @@ impl Document {
         Self { value, duplicate_keys: Vec::new(), file: file.into(), lines: Lines::default(), key_files: Vec::new() }
     }
 
+    /// An object that was derived from one line.
+    pub fn at(place: &Place, value: Value) -> Self {
+        Self { lines: Lines::at(place.line), ..Self::new(&place.file, value) }
+    }
+
     /// Group and version; empty if absent, like the kind and the name.
     pub fn api_version(&self) -> &str {
         self.value["apiVersion"].as_str().unwrap_or_default()

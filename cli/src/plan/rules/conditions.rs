@@ -14,8 +14,9 @@ use crate::plan::roles::Role;
 use crate::plan::text::{has_address, mentions_service};
 use crate::plan::view::{View, may_make_service};
 use crate::plan::{gaps, pods, values};
-use crate::repository::desired::{Desired, Service, inferred, service};
+use crate::repository::desired::Desired;
 use crate::repository::kinds::{STACK, is_any_release, is_gateway};
+use crate::repository::services::{Service, blocks, inferred, manifest};
 use crate::repository::unread::{LoadBalancer, Unread};
 
 /// The pools and charts with which another load balancer starts to give out addresses.
@@ -137,8 +138,8 @@ pub(super) fn may_hold_address(change @ Change { context, field, .. }: &Change<'
 pub(super) fn shares_with_inferred(change @ Change { context, field, .. }: &Change<'_>) -> bool {
     let services = &context.old.services;
     let key = services.get(&key_of(change)).and_then(|it| sharing_key(&it.facts.annotations));
-    let is_partner = |other: &Service| other.origin.is_some() && sharing_key(&other.facts.annotations) == key;
-    context.live.is_none() && !service::affects_address(field) && key.is_some() && services.values().any(is_partner)
+    let is_partner = |other: &Service| other.origin().is_some() && sharing_key(&other.facts.annotations) == key;
+    context.live.is_none() && !manifest::affects_address(field) && key.is_some() && services.values().any(is_partner)
 }
 
 pub(super) fn is_encrypted(change: &Change<'_>) -> bool {
@@ -146,7 +147,7 @@ pub(super) fn is_encrypted(change: &Change<'_>) -> bool {
 }
 
 pub(super) fn is_input(Change { context, role, old, new, field, .. }: &Change<'_>) -> bool {
-    inferred::is_request(field) || service::affects_address(field) || context.reads(*role, [*old, *new], field)
+    blocks::is_request(field) || manifest::affects_address(field) || context.reads(*role, [*old, *new], field)
 }
 
 pub(super) fn is_upgrade(Change { context, .. }: &Change<'_>) -> bool {
@@ -156,7 +157,7 @@ pub(super) fn is_upgrade(Change { context, .. }: &Change<'_>) -> bool {
 /// Whether the key or a value has the type or the request of a Service.
 pub(super) fn is_about_services(Change { field, values, .. }: &Change<'_>) -> bool {
     let has_type = ["ClusterIP", "NodePort"].iter().any(|name| values.contains(&json!(name)));
-    let is_request = inferred::is_request(field) && !field.contains(".labels.");
+    let is_request = blocks::is_request(field) && !field.contains(".labels.");
     is_request || has_type || mentions_service(&json!([field, values]).to_string())
 }
 
@@ -199,7 +200,7 @@ pub(super) fn carries_traffic(change: &Change<'_>) -> bool {
 
 /// Whether an edited value can take the pods of its release out of a load balancer's selector.
 pub(super) fn may_deselect_pods(change @ Change { context, old, new, field, role, .. }: &Change<'_>) -> bool {
-    let services = pods::selecting(context.new, old.object);
+    let services = Vec::from_iter(pods::selecting(context.new, old.object));
     if services.is_empty() {
         return false;
     }

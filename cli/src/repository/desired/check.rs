@@ -7,7 +7,7 @@ use operator_core::stack::error::ValidationError;
 use operator_core::stack::input::password::Password;
 use serde_json::json;
 
-use super::{Desired, Object, Service};
+use super::{Desired, Object};
 use crate::repository::finding::Finding;
 use crate::repository::kinds::STACK;
 use crate::repository::schema::{Schemas, Violation, is_secret};
@@ -83,17 +83,6 @@ impl Desired {
 /// The end of a path. The API server and the operator write the beginning differently: `pools[0]`, `pools[main]`.
 fn leaf(field: &str) -> &str {
     field.rsplit('.').next().unwrap_or_default()
-}
-
-impl Service {
-    /// Namespace and name.
-    pub(crate) fn name(&self) -> String {
-        self.origin.as_ref().map_or_else(|| self.facts.key.to_string(), |origin| origin.name.clone())
-    }
-
-    pub(crate) fn error(&self, message: String) -> Finding {
-        Finding { object: format!("Service {}", self.name()), ..Finding::at(self.place.clone(), message) }
-    }
 }
 
 /// Checks each values file as if it were the spec of a stack.

@@ -5,7 +5,7 @@ use super::*;
 /// The path and the pinned addresses of each Service in `values`.
 fn inferred(values: &str) -> Vec<String> {
     let describe =
-        |block: Block| format!("{} {:?}", block.path, service::named_addresses(&facts_of(&block.manifest).unwrap()));
+        |block: Block| format!("{} {:?}", block.path, manifest::named_addresses(&facts_of(&block.manifest).unwrap()));
     blocks(&parse("", values).unwrap()[0].value).into_iter().map(describe).collect()
 }
 

@@ -6,9 +6,10 @@ use gitops::yaml::Document;
 use gitops::yaml::field::{follow, join};
 use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::input::view::ServiceView;
-use operator_core::address::{Family, FamilyPolicy, ServiceFacts};
+use operator_core::address::{Family, FamilyPolicy, ServiceFacts, ServiceKey};
 use serde_json::Value;
 
+use super::Service;
 use crate::repository::finding::Finding;
 use crate::repository::schema::{OTHER_METADATA, suggest};
 
@@ -43,6 +44,27 @@ pub(crate) fn facts(document: &mut Document) -> Result<ServiceFacts, Finding> {
     })?;
     view.metadata.namespace.get_or_insert_with(|| "default".to_owned());
     Ok(view.facts())
+}
+
+/// The name and the class of a Service whose other fields cannot be read.
+pub(super) fn identity(document: &Document) -> ServiceFacts {
+    ServiceFacts {
+        key: ServiceKey::new(document.namespace().unwrap_or("default"), document.name()),
+        class: document.value["spec"]["loadBalancerClass"].as_str().map(str::to_owned),
+        load_balancer: true,
+        ..ServiceView::default().facts()
+    }
+}
+
+impl Service {
+    pub(crate) fn selector(&self) -> impl Iterator<Item = (&String, &Value)> {
+        self.manifest.value["spec"]["selector"].as_object().into_iter().flatten()
+    }
+
+    /// The value that the selector demands of a label; null if it demands none.
+    pub(crate) fn selected(&self, label: &str) -> &Value {
+        &self.manifest.value["spec"]["selector"][label]
+    }
 }
 
 /// The addresses in `spec.loadBalancerIP` and in the annotations of any product.
