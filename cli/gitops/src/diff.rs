@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::Object;
 use crate::tree::Tree;
-use crate::yaml::field::{items, join};
+use crate::yaml::field::{item_name, items, join};
 
 /// The files that differ, by their paths below the roots. A file that cannot be opened may differ.
 pub fn files(old: &Tree<'_>, new: &Tree<'_>) -> anyhow::Result<BTreeSet<PathBuf>> {
@@ -72,7 +72,7 @@ fn children<'a>(path: &str, value: &'a Value) -> BTreeMap<String, &'a Value> {
         return map.iter().map(|(key, inner)| (join(path, key), inner)).collect();
     }
     let named: BTreeMap<_, _> =
-        items(value).filter_map(|it| Some((format!("{path}[{}]", it["name"].as_str()?), it))).collect();
+        items(value).filter_map(|it| Some((format!("{path}[{}]", item_name(it)?), it))).collect();
     let numbered = items(value).enumerate().map(|(index, item)| (format!("{path}[{index}]"), item));
     if named.len() == items(value).count() { named } else { numbered.collect() }
 }

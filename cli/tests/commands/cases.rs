@@ -386,3 +386,8 @@ fn convert_names_a_template_and_a_refused_block() {
         .expect(1, &["templates/pool.yaml", "`helm template . | lbstack convert -`"]);
     case("convert-mapped-block").run("convert .").expect(1, &["input.yaml:5", "IPv4-mapped"]).hides("must be a CIDR");
 }
+
+#[test]
+fn type_and_request_in_two_places_are_one_service() {
+    assert_eq!(case("plan-one-service-inferred-twice").plan("./before ./after"), "3: move network/dns 192.0.2.241");
+}

@@ -24,6 +24,14 @@ pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
+/// What identifies an item of a list in a path: its name, or the kind and the name of a whole object.
+pub fn item_name(item: &Value) -> Option<String> {
+    match item["name"].as_str() {
+        Some(name) => Some(name.to_owned()),
+        None => Some(format!("{} {}", item["kind"].as_str()?, item["metadata"]["name"].as_str()?)),
+    }
+}
+
 /// The text of a string, or the JSON of any other value.
 pub fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
@@ -91,7 +99,8 @@ pub fn follow<'a>(mut value: &'a Value, mut path: &str) -> (Vec<Step<'a>>, Optio
 fn first_step<'a, 'p>(value: &'a Value, path: &'p str) -> Option<(Step<'a>, &'a Value, &'p str)> {
     if let Some(items) = value.as_array() {
         let (label, rest) = path.strip_prefix('[')?.split_once(']')?;
-        let index = label.parse().ok().or_else(|| items.iter().position(|item| item["name"] == label))?;
+        let index =
+            label.parse().ok().or_else(|| items.iter().position(|item| item_name(item).as_deref() == Some(label)))?;
         return Some((Step::Index(index), items.get(index)?, rest));
     }
     // A key may contain dots, as those of annotations do, so the longest key that fits is taken.

@@ -2,9 +2,11 @@
 //!
 //! Charts agree on little but the names of a Service's own fields, so values are searched for those at any depth.
 
+use std::net::IpAddr;
+
 use crds::names::annotation::LOAD_BALANCER_IPS;
 use gitops::substitute::has_variable;
-use gitops::yaml::field::{items, join, text};
+use gitops::yaml::field::{item_name, items, join, merge, text};
 use gitops::yaml::{Document, is_template};
 use operator_core::address::ServiceFacts;
 use operator_core::address::input::request::is_request_annotation;
@@ -14,6 +16,8 @@ use super::manifest;
 
 /// The fields of a Service's spec on which its address depends.
 const SPEC_FIELDS: [&str; 4] = ["loadBalancerIP", "loadBalancerClass", "ipFamilies", "ipFamilyPolicy"];
+/// The key of the section that has the other fields of a Service whose type is in `serviceType`.
+const SERVICE: &str = "service";
 
 /// A map that describes one Service.
 pub(super) struct Block {
@@ -24,6 +28,17 @@ pub(super) struct Block {
     has_type: bool,
     /// The Service's manifest, with a placeholder for its name.
     pub(super) manifest: Value,
+}
+
+impl Block {
+    fn addresses(&self) -> Vec<IpAddr> {
+        facts_of(&self.manifest).map(|facts| manifest::named_addresses(&facts)).unwrap_or_default()
+    }
+
+    /// The path of the map that holds it.
+    fn parent(&self) -> &str {
+        self.path.rsplit_once('.').map_or("", |(parent, _)| parent)
+    }
 }
 
 /// Whether a field of a chart's values or of a Gateway goes into the request of an inferred Service.
@@ -53,28 +68,65 @@ pub(super) fn facts_of(manifest: &Value) -> Result<ServiceFacts, String> {
 pub(super) fn blocks(values: &Value) -> Vec<Block> {
     let mut found = Vec::new();
     search(values, "", &mut found);
-    // Some charts take the annotations and the type of one Service in different places.
-    let pins =
-        |block: &Block| facts_of(&block.manifest).map(|facts| manifest::named_addresses(&facts)).unwrap_or_default();
-    let typed: Vec<_> = found.iter().filter(|block| block.has_type).flat_map(pins).collect();
-    found.retain(|block| block.has_type || !pins(block).iter().any(|address| typed.contains(address)));
-    found
+
+    // Some charts take the request and the type of one Service in different places.
+    let (mut blocks, requests): (Vec<_>, Vec<_>) = found.into_iter().partition(|block| block.has_type);
+    let mut separate = Vec::new();
+    for request in requests {
+        let repeats = |block: &Block| block.addresses().iter().any(|address| request.addresses().contains(address));
+        if blocks.iter().any(repeats) {
+            continue;
+        }
+
+        let mut children = Vec::from_iter(blocks.iter_mut().filter(|block| block.parent() == request.path));
+        match &mut children[..] {
+            [only] if only.addresses().is_empty() => {
+                merge(&mut only.manifest, &request.manifest);
+                only.evidence = request.evidence;
+            }
+            _ => separate.push(request),
+        }
+    }
+    blocks.extend(separate);
+    blocks
 }
 
 fn search(value: &Value, path: &str, found: &mut Vec<Block>) {
     for (index, item) in items(value).enumerate() {
         // A name stays the same when an item is inserted before it.
-        let label = item["name"].as_str().map_or_else(|| index.to_string(), str::to_owned);
-        search(item, &format!("{path}[{label}]"), found);
+        let name = item_name(item).unwrap_or_else(|| index.to_string());
+        search(item, &format!("{path}[{name}]"), found);
     }
+
     let Some(map) = value.as_object().filter(|_| value["enabled"] != false) else { return };
     let block = if value["kind"] == "Gateway" { gateway(value, path) } else { block(value, path) };
-    // `block` has looked into these two. Without a Service in them they may be any object's, and hold one further down.
     let has_service = block.is_some() || type_of(value).is_some();
     found.extend(block);
-    for (key, inner) in map.iter().filter(|(key, _)| !has_service || !["spec", "metadata"].contains(&key.as_str())) {
-        search(inner, &join(path, key), found);
+
+    for (key, inner) in map {
+        let path = join(path, key);
+        if !has_service || !sections(value).any(|(section, _)| section == key) {
+            search(inner, &path, found);
+        } else if key == SERVICE {
+            // This section may also hold a second Service.
+            for (key, nested) in inner.as_object().into_iter().flatten() {
+                search(nested, &join(&path, key), found);
+            }
+        }
     }
+}
+
+/// The maps that may hold the fields of the Service that `map` describes, each with its key.
+fn sections(map: &Value) -> impl Iterator<Item = (&'static str, &Value)> {
+    let is_split = map["serviceType"].is_string() && type_of(&map[SERVICE]).is_none();
+    let inner = ["spec", "metadata"].into_iter().chain(is_split.then_some(SERVICE));
+    [("", map)].into_iter().chain(inner.map(|key| (key, &map[key])))
+}
+
+/// The path and the value of a field of the Service that `map` describes.
+fn field<'a>(map: &'a Value, name: &str) -> Option<(String, &'a Value)> {
+    let (key, section) = sections(map).find(|(_, section)| is_set(&section[name]))?;
+    Some((join(key, name), &section[name]))
 }
 
 /// The type of Service that a map names, and the path of that field.
@@ -87,13 +139,17 @@ fn type_of(map: &Value) -> Option<(&'static str, &str)> {
 /// The request annotations in a map, under any of the keys that charts use, each with its path.
 fn annotations(map: &Value) -> Vec<(String, &String, &Value)> {
     let is_holder = |key: &str| key.to_lowercase().contains("annotations") && !key.starts_with("pod");
-    let holders = map.as_object().into_iter().flatten().filter(|(key, _)| is_holder(key));
-    let holders = holders
-        .map(|(key, inner)| (key.as_str(), inner))
-        .chain([("metadata.annotations", &map["metadata"]["annotations"])]);
-    let all = holders.flat_map(|(holder, inner)| inner.as_object().into_iter().flatten().map(move |it| (holder, it)));
-    let requests = all.filter(|(_, (key, value))| is_request_annotation(key) && is_set(value));
-    requests.map(|(holder, (key, value))| (join(holder, key), key, value)).collect()
+    let mut requests = Vec::new();
+    for (section, fields) in sections(map).filter(|(section, _)| *section != "spec") {
+        for (holder, annotations) in fields.as_object().into_iter().flatten().filter(|(key, _)| is_holder(key)) {
+            for (key, value) in annotations.as_object().into_iter().flatten() {
+                if is_request_annotation(key) && is_set(value) {
+                    requests.push((join(&join(section, holder), key), key, value));
+                }
+            }
+        }
+    }
+    requests
 }
 
 fn is_set(value: &Value) -> bool {
@@ -102,22 +158,21 @@ fn is_set(value: &Value) -> bool {
 
 /// The Service that a map describes. A request without a type counts, since a chart's default type is unknown.
 fn block(map: &Value, path: &str) -> Option<Block> {
-    let field = |name: &str| {
-        let candidates = [(name.to_owned(), &map[name]), (join("spec", name), &map["spec"][name])];
-        candidates.into_iter().find(|(_, value)| is_set(value))
-    };
+    let field = |name: &str| field(map, name);
     let annotations = annotations(map);
     let request = field("loadBalancerIP").map(|(path, _)| path).or(annotations.first().map(|(path, ..)| path.clone()));
     let evidence = match type_of(map) {
         Some((path, "LoadBalancer")) => request.unwrap_or_else(|| path.to_owned()),
         Some(_) => return None,
-        None => request?,
+        None => request.or_else(|| Some(field("loadBalancerClass")?.0))?,
     };
     let mut spec: Value = SPEC_FIELDS.iter().filter_map(|name| Some((*name, field(name)?.1.clone()))).collect();
     spec["type"] = "LoadBalancer".into();
     let annotations: Value = annotations.into_iter().map(|(_, key, value)| (key, text(value))).collect();
-    let labels =
-        [&map["labels"], &map["serviceLabels"], &map["metadata"]["labels"]].into_iter().filter_map(Value::as_object);
+    let labels = sections(map)
+        .map(|(_, section)| &section["labels"])
+        .chain([&map["serviceLabels"]])
+        .filter_map(Value::as_object);
     let labels: Value = labels.flatten().map(|(key, value)| (key, text(value))).collect();
     let manifest =
         json!({"metadata": {"name": "inferred", "annotations": annotations, "labels": labels}, "spec": spec});

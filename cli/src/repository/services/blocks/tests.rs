@@ -21,6 +21,9 @@ fn service_is_found_in_each_notation_of_charts() {
             "serviceAnnotations: {lbipam.cilium.io/ips: 192.0.2.5}\ngame: {type: LoadBalancer, loadBalancerIP: 192.0.2.5}",
             "game",
         ),
+        ("dns: {serviceType: LoadBalancer, service: {loadBalancerIP: 192.0.2.5}}", "dns"),
+        ("serviceAnnotations: {lbipam.cilium.io/ips: 192.0.2.5}\ngame: {serviceType: LoadBalancer}", "game"),
+        ("extra: [{kind: Service, metadata: {name: a}, spec: {loadBalancerIP: 192.0.2.5}}]", "extra[Service a]"),
         ("services: [{name: dns, type: LoadBalancer, loadBalancerIP: 192.0.2.5}]", "services[dns]"),
         ("extra: [{kind: Service, spec: {type: LoadBalancer, loadBalancerIP: 192.0.2.5}}]", "extra[0]"),
         ("extra: [{kind: Gateway, spec: {addresses: [{value: 192.0.2.5}]}}]", "extra[0]"),
@@ -35,6 +38,7 @@ fn disabled_section_other_type_and_empty_default_are_no_service() {
         "ingress: {enabled: false, service: {type: LoadBalancer}}",
         "service: {type: ClusterIP, loadBalancerIP: 192.0.2.5}",
         "service: {type: ClusterIP, spec: {loadBalancerIP: 192.0.2.5}}",
+        "{serviceType: ClusterIP, service: {loadBalancerIP: 192.0.2.5}}",
         "service: {loadBalancerIP: '', annotations: {}}",
     ] {
         assert_eq!(inferred(values), [""; 0], "{values}");
