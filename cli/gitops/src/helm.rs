@@ -3,12 +3,13 @@
 //! Flux has a kind for a release. Argo CD, kustomize's `helmCharts` and a chart's own directory describe one in other
 //! ways, so each becomes an object of the kind [`RELEASE`] that has the fields of Flux's.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
 use crate::files::Files;
-use crate::tree::{Tree, normalize};
+use crate::tree::{FILE_NAMES, Tree, is_hidden, normalize};
 use crate::yaml::field::{items, merge, set};
 use crate::yaml::{self, Document};
 use crate::{LeftOut, Object, Problem};
@@ -16,11 +17,52 @@ use crate::{LeftOut, Object, Problem};
 /// The kind that stands for a Helm release which is not Flux's. It is no valid kind, so no manifest has it.
 pub const RELEASE: &str = "Helm release";
 const CHART_FILE: &str = "Chart.yaml";
+/// The directories of a chart that Helm reads.
+const CHART_DIRECTORIES: [&str; 3] = ["templates", "charts", "crds"];
 /// The files with which helmfile and Rancher Fleet install charts.
 const OTHER_INSTALLERS: [&str; 2] = ["helmfile.yaml", "fleet.yaml"];
 
 pub(crate) fn is_chart(tree: &Tree<'_>, directory: &Path) -> bool {
     tree.is_dir(directory) && tree.is_file(&directory.join(CHART_FILE))
+}
+
+/// The charts and kustomizations that lie in the directory of a chart without being a part of it. A chart of Argo CD
+/// Applications often has the directories of those applications there.
+pub(crate) fn nested(files: &Files<'_>, directory: &Path) -> Vec<PathBuf> {
+    let mut parts = Vec::from(CHART_DIRECTORIES.map(|name| directory.join(name)));
+    if let Some(chart) = files.map(&directory.join(CHART_FILE), &mut Vec::new()) {
+        let sources = items(&chart.value["dependencies"]).filter_map(|dependency| dependency["repository"].as_str());
+        parts
+            .extend(sources.filter_map(|url| url.strip_prefix("file://")).map(|path| normalize(&directory.join(path))));
+    }
+
+    let mut nested = Vec::new();
+    let mut pending = vec![directory.to_owned()];
+    while let Some(parent) = pending.pop() {
+        for entry in files.tree.entries(&parent).unwrap_or_default().iter() {
+            if !files.tree.is_dir(entry) || is_hidden(entry) || parts.contains(entry) {
+                continue;
+            }
+            if is_chart(files.tree, entry) || FILE_NAMES.iter().any(|name| files.tree.is_file(&entry.join(name))) {
+                nested.push(entry.clone());
+            } else {
+                pending.push(entry.clone());
+            }
+        }
+    }
+    nested
+}
+
+/// The files that can change the output of a chart. A template can read any file of the chart's directory.
+fn own_files(files: &Files<'_>, directory: &Path) -> Vec<PathBuf> {
+    let mut all = files.tree.files(directory, |_| true).unwrap_or_default();
+    let nested = BTreeSet::from_iter(nested(files, directory));
+    let reads_files =
+        |file: &PathBuf| file.starts_with(directory.join("templates")) && files.peek(file).contains(".Files");
+    if !nested.is_empty() && !all.iter().any(reads_files) {
+        all.retain(|file| !file.ancestors().any(|parent| nested.contains(parent)));
+    }
+    all
 }
 
 /// The directory of a HelmRelease's chart, if that is in this repository.
@@ -165,7 +207,7 @@ pub fn local(
     let paths = [directory.join("values.yaml")].into_iter().chain(listed.map(|name| files.tree.root.join(name)));
     release.values.splice(..0, read_values(files, paths, problems));
     let (mut objects, mut templates, mut has_templates) = (Vec::new(), json!({}), false);
-    for file in files.tree.files(directory, |_| true).unwrap_or_default() {
+    for file in own_files(files, directory) {
         let name = file.strip_prefix(directory).unwrap_or(&file).to_string_lossy();
         let (text, is_manifest) = (files.peek(&file), name.starts_with("templates/") && yaml::is_manifest(&file));
         if is_manifest && !yaml::is_template(&text) {

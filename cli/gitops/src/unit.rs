@@ -1,6 +1,7 @@
 //! A unit is one thing that is applied: a Flux Kustomization, one source of an Argo CD Application, or files that nothing
 //! in the repository applies.
 
+use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -65,7 +66,15 @@ pub(crate) fn scan(tree: &Tree<'_>, path: &Path, is_listed: &dyn Fn(&Path) -> bo
 impl Unit {
     /// A unit for each file, kustomization and chart at `path`.
     pub(crate) fn scan(files: &Files<'_>, path: &Path) -> anyhow::Result<Units> {
-        scan(files.tree, path, &|entry| !is_hidden(entry))?.iter().map(|path| Self::scanned(files, path)).collect()
+        let mut pending = VecDeque::from(scan(files.tree, path, &|entry| !is_hidden(entry))?);
+        let mut units = Units::default();
+        while let Some(path) = pending.pop_front() {
+            if helm::is_chart(files.tree, &path) && kustomization_in(files.tree, &path).is_none() {
+                pending.extend(helm::nested(files, &path));
+            }
+            units.push(Self::scanned(files, &path)?);
+        }
+        Ok(units)
     }
 
     pub(crate) fn scanned(files: &Files<'_>, path: &Path) -> anyhow::Result<Self> {

@@ -102,7 +102,10 @@ fn merged(release: &Object, version: &Desired, secrets: Option<&[Document]>) -> 
 pub(super) fn needs(titles: &BTreeSet<&String>, versions: [&Desired; 2]) -> Option<BTreeSet<String>> {
     let mut needed = None;
     for version in versions {
-        for release in releases(version).filter(|it| !is_patched(&it.document)) {
+        let appliers = version.sources.iter().filter(|(_, source)| source.may_apply);
+        let appliers = BTreeSet::from_iter(appliers.map(|(position, _)| version.entries[*position].document.id()));
+        for release in releases(version).filter(|it| !is_patched(&it.document) && !appliers.contains(&it.document.id()))
+        {
             let document = &release.document;
             let mut related = [document].into_iter().chain(source(document, version));
             if related.any(|it| titles.contains(&it.qualified_title()))

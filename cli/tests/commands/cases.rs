@@ -391,3 +391,11 @@ fn convert_names_a_template_and_a_refused_block() {
 fn type_and_request_in_two_places_are_one_service() {
     assert_eq!(case("plan-one-service-inferred-twice").plan("./before ./after"), "3: move network/dns 192.0.2.241");
 }
+
+#[test]
+fn chart_in_the_directory_of_another_chart_is_read_by_itself() {
+    plan_of("harmless-nested-chart", "").expect(0, &["shop/web", "Safe: 1 Service keeps its address"]);
+
+    let clone = case("plan-harmless-nested-chart/before");
+    clone.write("apps/values.yaml", "applications: [notes]").run("plan").expect(3, &["Unknown: ", "--rendered"]);
+}
