@@ -34,6 +34,7 @@ mod matching;
 mod options;
 mod outcome;
 mod pods;
+mod ports;
 pub(crate) mod render;
 mod rendered;
 pub(crate) mod report;

@@ -32,6 +32,8 @@ mod confinement;
 mod connection;
 #[path = "commands/conversion.rs"]
 mod conversion;
+#[path = "commands/harmful.rs"]
+mod harmful;
 #[path = "commands/indirect.rs"]
 mod indirect;
 #[path = "commands/init.rs"]

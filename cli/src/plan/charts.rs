@@ -17,7 +17,7 @@ use super::options::Options;
 use super::revision::Version;
 use super::{pods, rendered};
 use crate::repository::desired::Desired;
-use crate::repository::kinds::{Configuration, is_any_release, is_installation, is_load_balancer, is_workload};
+use crate::repository::kinds::{Configuration, is_any_release, is_installation, is_workload};
 use crate::repository::services::inferred::{installed_as, prefixed_name};
 
 mod fetch;
@@ -75,11 +75,15 @@ fn failure(title: &str, error: &anyhow::Error) -> String {
 
 /// The ID and title of each release that differs, or whose pods a changed load balancer may select.
 fn concerned([old, new]: [&Desired; 2]) -> BTreeMap<String, String> {
-    let selectors = |version: &Desired| {
-        let services = version.entries.iter().map(|it| &it.document).filter(|it| is_load_balancer(it));
-        Vec::from_iter(services.map(|it| (it.id(), it.value["spec"]["selector"].clone())))
-    };
-    let (mut found, selectors_differ) = (BTreeMap::new(), selectors(old) != selectors(new));
+    let mut rerouted = BTreeSet::new();
+    for [before, after] in old.load_balancers.kept_in(&new.load_balancers) {
+        let [former, spec] = [before, after].map(|version| &version.service.manifest.value["spec"]);
+        if former["selector"] != spec["selector"] || former["ports"] != spec["ports"] {
+            rerouted.insert(&after.service.facts.key);
+        }
+    }
+
+    let mut found = BTreeMap::new();
     for (version, other) in [(old, new), (new, old)] {
         let own = Configuration::among(&version.entries);
         for release in helm::releases(version) {
@@ -89,7 +93,7 @@ fn concerned([old, new]: [&Desired; 2]) -> BTreeMap<String, String> {
                     && values_from(it, other) == values_from(release, version)
             };
             let is_read = release.is_expanded || own.has(&release.document) || is_installation(release, false);
-            let is_selected = selectors_differ && pods::is_selected(version, release);
+            let is_selected = pods::selecting(version, release).any(|service| rerouted.contains(&service.facts.key));
             if !is_read
                 && (is_selected || !helm::releases_with_id(other, &release.document.id()).into_iter().any(is_same))
             {

@@ -6,7 +6,7 @@ use gitops::yaml::Place;
 use operator_core::address::AddressRange;
 
 use super::outcome::{Assessment, Fix, Line};
-use super::text::{has_address, mentions_service};
+use super::text::{has_address, is_inert, mentions_service};
 
 const DOCUMENTATION: [&str; 9] = ["md", "mdx", "rst", "adoc", "png", "jpg", "gif", "svg", "pdf"];
 /// The beginnings of the names of files that decide how a tool reads other files.
@@ -56,8 +56,7 @@ pub(super) fn assess(
 
 /// The numbered lines of both texts from the first difference to the last, without comments and images.
 pub(super) fn edited_lines<'a>(old: &'a str, new: &'a str) -> Vec<(usize, &'a str)> {
-    let is_inert = |line: &str| line.is_empty() || ["#", "image:", "tag:"].iter().any(|start| line.starts_with(start));
-    let [old, new] = [old, new].map(|it| Vec::from_iter((1..).zip(it.lines()).filter(|it| !is_inert(it.1.trim()))));
+    let [old, new] = [old, new].map(|it| Vec::from_iter((1..).zip(it.lines()).filter(|it| !is_inert(it.1))));
     let start = old.iter().zip(&new).take_while(|(a, b)| a.1 == b.1).count();
     let end = old[start..].iter().rev().zip(new[start..].iter().rev()).take_while(|(a, b)| a.1 == b.1).count();
     [&new[start..new.len() - end], &old[start..old.len() - end]].concat()

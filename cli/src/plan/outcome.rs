@@ -14,6 +14,8 @@ pub(super) enum Assessment {
     Simulated,
     Assumed(Assumption),
     Unverified(Fix),
+    /// Clients lose something, or a protection ends, although every address may stay.
+    Harmful,
 }
 
 /// What a plan takes for granted, because only a chart or a release could prove it.
@@ -116,6 +118,7 @@ impl Serialize for Impact {
 pub(super) fn conclude(lines: &[Line], effects: Effects) -> Impact {
     match effects {
         Effects::Disruptive => Impact::Disruptive,
+        _ if lines.iter().any(|line| line.assessment == Assessment::Harmful) => Impact::Disruptive,
         Effects::Harmless if !lines.iter().any(Line::is_unverified) => Impact::Safe(Proof(())),
         Effects::Harmless | Effects::PartlySeen => Impact::Unknown,
     }

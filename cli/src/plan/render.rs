@@ -165,6 +165,8 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
         )
     };
     let reasons = plan.approval.iter().flat_map(|approval| &approval.reasons).map(|reason| vec![reason.clone()]);
+    let harmful =
+        plan.harmful.iter().map(|edit| vec![edit.place.to_string(), edit.object.clone(), edit.reason.clone()]);
     let loses_address = plan.services.iter().any(|change| change.action.is_disruptive());
     let loses_session = plan.sessions.iter().any(|change| change.action.is_disruptive());
     let (unknown, withdrawal) = (&plan.unknown.edited, &["ADDRESS", "SERVICE", "WITHDRAWN FROM", "STILL ON", "REASON"]);
@@ -176,10 +178,11 @@ fn sections(plan: &Plan, all: bool) -> impl Iterator<Item = Section> {
         ),
         (true, Section::new("No longer announced", withdrawal, withdrawn, limit(all))),
         (loses_session, Section::new("BGP sessions", &["ACTION", "PEER", "NODES", "REASON"], sessions, limit(all))),
+        (true, Section::new("Harmful", &["PLACE", "OBJECT", "REASON"], harmful, limit(all))),
         (true, Section::new("Needs approval", &["THE CHANGE"], reasons, limit(all))),
         (true, objects("Changed, with an unknown effect", unknown, &[], MAX_ROWS)),
         (false, objects("Assumed to be harmless", &plan.assumed, &[unknown], MAX_UNREAD)),
-        (false, objects("Harmless", &plan.harmless, &[unknown, &plan.assumed], 0)),
+        (false, objects("Harmless", &plan.harmless, &[unknown, &plan.assumed, &plan.harmful], 0)),
         (false, objects("Not read", &plan.unknown.not_read, &[], MAX_UNREAD)),
     ];
     sections.sort_by_key(|(may_lose, _)| !may_lose);
@@ -242,6 +245,9 @@ fn summary(plan: &Plan) -> String {
     }
     for group in plan.sessions.chunk_by(|a, b| a.action == b.action) {
         clauses.push(format!("the sessions with {} {}", count(group.len(), "peer"), word(group[0].action)));
+    }
+    if !plan.harmful.is_empty() {
+        clauses.push(clause(plan.harmful.len(), "edit", ("is harmful", "are harmful")));
     }
     if plan.unknown.removes {
         clauses.push("the change may affect Services that this plan cannot see".to_owned());

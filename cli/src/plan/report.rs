@@ -78,6 +78,9 @@ pub(crate) struct Plan {
     pub(crate) unmet: Vec<String>,
     pub(super) withdrawn: Vec<Withdrawal>,
     pub(super) sessions: Vec<SessionChange>,
+    /// The edits that take something other than an address or a session away.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) harmful: Vec<Unread>,
     #[serde(skip_serializing_if = "Unknown::is_empty")]
     pub(super) unknown: Unknown,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -108,6 +111,7 @@ impl Plan {
                 Assessment::Harmless => &mut self.harmless,
                 Assessment::Assumed(_) => &mut self.assumed,
                 Assessment::Unverified(_) => &mut self.unknown.edited,
+                Assessment::Harmful => &mut self.harmful,
                 Assessment::Built | Assessment::Simulated => continue,
             };
             list.push(Unread::new(place, object, reason));
@@ -208,6 +212,8 @@ pub(crate) struct Several<'a> {
     unmet: Vec<&'a String>,
     withdrawn: Vec<&'a Withdrawal>,
     sessions: Vec<&'a SessionChange>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    harmful: Vec<&'a Unread>,
     findings: Vec<&'a Finding>,
     notes: Vec<&'a String>,
     clusters: &'a [Plan],
@@ -230,6 +236,7 @@ pub(crate) fn several(plans: &[Plan]) -> Several<'_> {
         unmet: all(plans, |plan| &plan.unmet),
         withdrawn: all(plans, |plan| &plan.withdrawn),
         sessions: all(plans, |plan| &plan.sessions),
+        harmful: all(plans, |plan| &plan.harmful),
         findings: all(plans, |plan| &plan.findings),
         notes: all(plans, |plan| &plan.notes),
         clusters: plans,

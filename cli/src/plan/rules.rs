@@ -44,6 +44,7 @@ const NONE_SHOWN: &str = "the repository shows no load balancer in it";
 const MAY_CONFIGURE: &str = "it may configure a Service";
 const MAY_STOP: &str = "a switch or a count of zero may turn off a load balancer or its pods";
 const MAY_DESELECT: &str = "it may take pods out of a load balancer's selector";
+const MAY_RETARGET: &str = "it may change the port on which a load balancer reaches its pods";
 const UNCOVERED: &str = "no rule covers this field";
 /// Stands for [`Change::cause`].
 const CAUSE: &str = "";
@@ -69,6 +70,7 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Removed], &[Unread]).when(carries_traffic), Unverified(Review), "it is removed, and a load balancer selects its pods"),
     (on(&[Field], &[Unread]).at(VALUES).when(|it| is_switch(it) && carries_traffic(it)), Unverified(Render), MAY_STOP),
     (on(&[Field], &[Unread]).at(VALUES).when(may_deselect_pods), Unverified(Render), MAY_DESELECT),
+    (on(&[Field], &[Unread]).at(VALUES).when(|it| edits_port(it) && carries_traffic(it)), Unverified(Render), MAY_RETARGET),
     (on(&[Field], &[Unread]).at(TIMING), Assumed(NoLoadBalancer), NONE_SHOWN),
     (on(&[Field], &[Unread]).at("spec").when(|it| !is_within(&it.field, "spec.values") && carries_traffic(it)), Unverified(Render), MAY_DESELECT),
     (on(&[Removed], &[Unread]), Unverified(Live), "it is removed, and the plan cannot read whether it has a load balancer"),
@@ -154,6 +156,7 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Field], &[Release]).at(VALUES).when(is_switch), Unverified(Render), MAY_STOP),
     (on(&[Field], &[Controller]).at(VALUES).when(is_switch), Unverified(Review), MAY_STOP),
     (on(&[Field], &[Release, Controller]).at(VALUES).when(may_deselect_pods), Unverified(Render), MAY_DESELECT),
+    (on(&[Field], &[Release]).at(VALUES).when(edits_port), Unverified(Render), MAY_RETARGET),
     (on(&[Field], &[Controlled]).when(|it| it.values[1] == 0), Unverified(Review), MAY_STOP),
     (on(FIELDS, &[Controlled]).at(r"spec\.(.*\.)?(envoyDeployment|envoyDaemonSet|telemetry|logging)"), Assumed(OtherSettings), "it configures pods"),
     (on(FIELDS, &[Release, Controller, Unrecognized]).at(POD_SETTINGS), Assumed(OtherSettings), "it configures pods"),

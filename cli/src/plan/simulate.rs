@@ -7,6 +7,7 @@ use gitops::cluster::Layout;
 use operator_core::simulation::{Commit, Decision, Simulation};
 use operator_core::stack::configuration::accept::digest_of_offered;
 
+use super::announcements::content_of;
 use super::clusters::ClusterChange;
 use super::context::Context;
 use super::matching::{self, Matches};
@@ -14,7 +15,7 @@ use super::outcome::{Effects, Impact};
 use super::report::Plan;
 use super::revision::{Reader, Version};
 use super::world::{self, World};
-use super::{advice, approval, changes, cilium, pods, requests, rules, services, unknown};
+use super::{advice, approval, changes, cilium, pods, ports, requests, rules, services, unknown};
 use crate::repository::desired::Desired;
 use crate::repository::finding::Finding;
 use crate::repository::schema::Schemas;
@@ -49,6 +50,8 @@ pub(super) fn fill(
         new.report(app_findings(&old, &new));
         let context = Context { old: &old, new: &new, live, matched: &matched, waiting: None, nodes: &[] };
         lines.extend(changes::of_objects(&context).iter().map(rules::classify));
+        let class = old.stack().and_then(|stack| stack.document.value["spec"]["loadBalancerClass"].as_str());
+        lines.extend(ports::losses(&old, &new, class.unwrap_or_default()));
         plan.notes.push("The configuration has a secret variable, so no address was simulated.".to_owned());
         plan.notes.extend(advice::notes(&lines, false, history.reader.options, [&old, &new]));
         plan.conclude(lines, Effects::Harmless);
@@ -99,6 +102,7 @@ pub(super) fn fill(
         let stack = new.stack().map(|stack| gitops::Object::new(stack.document.clone()));
         let of_stack = stack.iter().flat_map(|stack| changes::of_stack(&context, stack, [&before, &after]));
         lines.extend(changes::of_objects(&context).into_iter().chain(of_stack).map(|it| rules::classify(&it)));
+        lines.extend(ports::losses(&old, &new, &content_of(&before).load_balancer_class));
         let effects = plan.compare(&before, &after, &nodes, (&old, &new));
         if matches!(effects, Effects::Harmless) {
             lines.extend(unknown::abandoned(&old, &before, &after));

@@ -15,3 +15,9 @@ pub(super) fn has_address(text: &str, ranges: &[AddressRange]) -> bool {
     let words = text.split(|it: char| !it.is_ascii_hexdigit() && !".:".contains(it));
     words.filter_map(|word| word.parse().ok()).any(|address| ranges.iter().any(|range| range.contains(address)))
 }
+
+/// Whether a line is blank, is a comment or selects an image.
+pub(super) fn is_inert(line: &str) -> bool {
+    let line = line.trim();
+    line.is_empty() || ["#", "image:", "- image:", "tag:"].iter().any(|start| line.starts_with(start))
+}

@@ -58,6 +58,16 @@ pub(super) fn may_rename_pods(path: &str) -> bool {
             || (is_near_top && (leaf == "namespace" || has_word(leaf, SWITCH_WORDS))))
 }
 
+/// Whether the value at `path` can set a port of the chart's pods or Services. Deep in the values, a plain `port` is
+/// usually that of another server, but a list of ports or of servers is the chart's own.
+pub(super) fn may_set_own_port(path: &str) -> bool {
+    let (parent, leaf) = path.rsplit_once('.').unwrap_or(("", path));
+    let is_near_top = !parent.contains('.');
+    ["containerPort", "targetPort"].iter().any(|key| path.contains(key))
+        || (is_near_top && has_word(leaf, "port ports"))
+        || (has_word(parent, "ports") && (is_near_top || has_word(leaf, "port name protocol")))
+}
+
 /// Whether the value at `path` can change the Services that the chart's controller makes for other objects.
 pub(super) fn may_reach_controller(path: &str) -> bool {
     let (top, leaf) = (path.split('.').next().unwrap_or_default(), path.rsplit('.').next().unwrap_or_default());

@@ -193,6 +193,10 @@ pub(super) fn is_switch(change: &Change<'_>) -> bool {
     values::is_switch(&change.field, &change.values)
 }
 
+pub(super) fn edits_port(Change { field, .. }: &Change<'_>) -> bool {
+    field.strip_prefix("spec.values.").is_some_and(values::may_set_own_port)
+}
+
 /// Whether a load balancer that the change keeps selects the pods of the release.
 pub(super) fn carries_traffic(change: &Change<'_>) -> bool {
     pods::is_selected(change.context.new, change.old.object)

@@ -28,6 +28,8 @@ pub(super) struct Block {
     has_type: bool,
     /// The Service's manifest, with a placeholder for its name.
     pub(super) manifest: Value,
+    /// The ports and the selector, as fields of a spec. They may be incomplete, so the allocator does not get them.
+    pub(super) traffic: Value,
 }
 
 impl Block {
@@ -176,7 +178,23 @@ fn block(map: &Value, path: &str) -> Option<Block> {
     let labels: Value = labels.flatten().map(|(key, value)| (key, text(value))).collect();
     let manifest =
         json!({"metadata": {"name": "inferred", "annotations": annotations, "labels": labels}, "spec": spec});
-    Some(Block { path: path.to_owned(), evidence: join(path, &evidence), has_type: type_of(map).is_some(), manifest })
+    Some(Block {
+        path: path.to_owned(),
+        evidence: join(path, &evidence),
+        has_type: type_of(map).is_some(),
+        manifest,
+        traffic: traffic(map),
+    })
+}
+
+/// Charts take ports as a list, or as a map by name.
+fn traffic(map: &Value) -> Value {
+    let [ports, selector] = ["ports", "selector"].map(|name| field(map, name).map_or(&Value::Null, |(_, value)| value));
+    let ports = items(ports).chain(ports.as_object().into_iter().flat_map(|ports| ports.values()));
+    let ports = Vec::from_iter(ports.filter(|port| port["port"].is_number() && port["enabled"] != false));
+
+    let is_literal = |value: &Value| value.as_str().is_some_and(|text| !is_template(text));
+    json!({"ports": ports, "selector": selector.as_object().filter(|labels| labels.values().all(is_literal))})
 }
 
 /// The Service of a Gateway that requests an address or a pool. Controllers copy `infrastructure` to the Service.
@@ -189,7 +207,7 @@ pub(super) fn gateway(object: &Value, path: &str) -> Option<Block> {
         let map = json!({"loadBalancerIP": addresses.join(","), "labels": spec["infrastructure"]["labels"]});
         Some(Block { evidence: join(path, "spec.addresses"), ..block(&map, path)? })
     });
-    let mut found = Block { path: path.to_owned(), ..found? };
+    let mut found = Block { path: path.to_owned(), traffic: json!({"ports": spec["listeners"]}), ..found? };
     let ipv6 = addresses.iter().filter(|address| address.contains(':')).count();
     if ipv6 > 1 || addresses.len() - ipv6 > 1 {
         // Only an annotation can request several addresses of one family.

@@ -100,7 +100,7 @@ impl Inventory {
     }
 
     fn add_block(&mut self, entry: &Object, block: Block, (values, owner): (&Values, &Owner)) {
-        let (Block { path, evidence, mut manifest, .. }, document) = (block, &entry.document);
+        let (Block { path, evidence, mut manifest, traffic, .. }, document) = (block, &entry.document);
         let place = values.place_of(&evidence).unwrap_or_else(|| document.place());
         let ((namespace, name), object) = (installed_as(document), document.qualified_title());
         let (namespace, has_namespace) = (namespace.unwrap_or("default"), namespace.is_some());
@@ -115,6 +115,7 @@ impl Inventory {
         }
 
         let facts = facts_of(&manifest);
+        merge(&mut manifest["spec"], &traffic);
         let manifest = Document::at(&place, manifest);
         let origin =
             Origin { object: object.clone(), field: path, name: format!("{namespace}/{name}"), owner: owner.clone() };

@@ -1,9 +1,10 @@
 //! Reads Services from manifests.
 
+use std::fmt;
 use std::net::IpAddr;
 
 use gitops::yaml::Document;
-use gitops::yaml::field::{follow, join};
+use gitops::yaml::field::{follow, items, join, text};
 use operator_core::address::input::request::is_request_annotation;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Family, FamilyPolicy, ServiceFacts, ServiceKey};
@@ -56,7 +57,42 @@ pub(super) fn identity(document: &Document) -> ServiceFacts {
     }
 }
 
+/// A port of a Service. Its numbers are text, because they may be variables.
+pub(crate) struct Port<'a> {
+    pub(crate) number: String,
+    pub(crate) protocol: &'a str,
+    /// The number or the name of the pods' port.
+    pub(crate) target: String,
+}
+
+impl fmt::Display for Port<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "port {}/{}", self.number, self.protocol)
+    }
+}
+
+/// The transport protocol of a port of a Service or a container. Gateways and charts also name protocols on top of TCP.
+pub(crate) fn protocol(port: &Value) -> &str {
+    port["protocol"].as_str().filter(|name| ["UDP", "SCTP"].contains(name)).unwrap_or("TCP")
+}
+
 impl Service {
+    pub(crate) fn ports(&self) -> impl Iterator<Item = Port<'_>> {
+        items(&self.manifest.value["spec"]["ports"]).map(|port| Port {
+            number: text(&port["port"]),
+            protocol: protocol(port),
+            target: text(if port["targetPort"].is_null() { &port["port"] } else { &port["targetPort"] }),
+        })
+    }
+
+    /// The networks of the clients that may connect; empty if all may.
+    pub(crate) fn source_ranges(&self) -> Vec<&str> {
+        items(&self.manifest.value["spec"]["loadBalancerSourceRanges"])
+            .filter_map(Value::as_str)
+            .map(str::trim)
+            .collect()
+    }
+
     pub(crate) fn selector(&self) -> impl Iterator<Item = (&String, &Value)> {
         self.manifest.value["spec"]["selector"].as_object().into_iter().flatten()
     }

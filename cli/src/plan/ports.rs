@@ -1,0 +1,107 @@
+//! Finds the load balancers that stop serving a port or some of their clients.
+
+use gitops::yaml::field::{items, text};
+use ipnet::IpNet;
+use operator_core::address::input::request::is_ours;
+
+use super::outcome::{Assessment, Fix, Line};
+use crate::output::list;
+use crate::repository::desired::Desired;
+use crate::repository::services::Service;
+use crate::repository::services::manifest::{Port, protocol};
+use crate::repository::services::pods::LoadBalancer;
+
+/// What the manifests of a load balancer's pods say about the target of a port.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    Declared,
+    /// No container has a port of that name, so Kubernetes makes no endpoint.
+    Missing,
+    /// The pods are unknown, or they may listen on a number that they do not declare.
+    Unproven,
+}
+
+/// `class` is the old stack's `loadBalancerClass`.
+pub(super) fn losses(old: &Desired, new: &Desired, class: &str) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for [before, after] in old.load_balancers.kept_in(&new.load_balancers) {
+        if !is_ours(&before.service.facts, class) {
+            continue;
+        }
+
+        let line = |field: &str, assessment, reason| Line {
+            place: after.service.manifest.place_of(field),
+            object: after.service.title(),
+            reason,
+            assessment,
+        };
+        for port in before.service.ports() {
+            if let Some((assessment, loss)) = loss_of(&port, before, after) {
+                lines.push(line("spec.ports", assessment, format!("{port} {loss}")));
+            }
+        }
+        if admits_fewer_clients(&before.service, &after.service) {
+            let reason = format!("clients outside {} lose access", list(after.service.source_ranges()));
+            lines.push(line("spec.loadBalancerSourceRanges", Assessment::Harmful, reason));
+        }
+    }
+    lines
+}
+
+fn loss_of(port: &Port<'_>, before: &LoadBalancer, after: &LoadBalancer) -> Option<(Assessment, String)> {
+    let is_inferred = after.service.origin().is_some();
+    let Some(kept) = after.service.ports().find(|new| new.number == port.number && new.protocol == port.protocol)
+    else {
+        // Without ports in the values, the chart's defaults apply. The rules assess that edit.
+        let uses_defaults = is_inferred && after.service.ports().next().is_none();
+        return (!uses_defaults).then(|| (Assessment::Harmful, "is closed".to_owned()));
+    };
+
+    let name = &kept.target;
+    let former = target(port, before);
+    let is_retargeted = *name != port.target && !is_inferred;
+    let loses_declaration = former == Target::Declared && !after.workloads.is_empty();
+    match target(&kept, after) {
+        _ if former == Target::Missing => None,
+        Target::Missing => Some((Assessment::Harmful, format!("has no target: no pod has a port named {name}"))),
+        Target::Unproven if is_retargeted || loses_declaration => Some((
+            Assessment::Unverified(Fix::Review),
+            format!("may have no target: no known pod declares port {name}"),
+        )),
+        Target::Declared | Target::Unproven => None,
+    }
+}
+
+fn target(port: &Port<'_>, LoadBalancer { workloads, .. }: &LoadBalancer) -> Target {
+    let is_name = port.target.parse::<u16>().is_err() && !port.target.contains('$');
+    let field = if is_name { "name" } else { "containerPort" };
+    for workload in workloads {
+        let pod = &workload.document.value["spec"]["template"]["spec"];
+        let containers = items(&pod["containers"]).chain(items(&pod["initContainers"]));
+        for declared in containers.flat_map(|container| items(&container["ports"])) {
+            if text(&declared[field]) == port.target && protocol(declared) == port.protocol {
+                return Target::Declared;
+            }
+        }
+    }
+
+    let are_pods_known = !workloads.is_empty() && workloads.iter().all(|workload| workload.bases().next().is_none());
+    if is_name && are_pods_known { Target::Missing } else { Target::Unproven }
+}
+
+fn admits_fewer_clients(old: &Service, new: &Service) -> bool {
+    let admitted = new.source_ranges();
+    if admitted.is_empty() || admitted.iter().any(|range| range.ends_with("/0")) {
+        return false;
+    }
+
+    let former = old.source_ranges();
+    former.is_empty() || !former.iter().all(|inner| admitted.iter().any(|outer| covers(outer, inner)))
+}
+
+fn covers(outer: &str, inner: &str) -> bool {
+    match (outer.parse::<IpNet>(), inner.parse::<IpNet>()) {
+        (Ok(outer), Ok(inner)) => outer.contains(&inner),
+        _ => outer == inner,
+    }
+}

@@ -1,0 +1,60 @@
+//! Edits that keep every address, and still take something from clients.
+
+use super::*;
+use crate::cases::plan_of;
+use crate::layouts::{pinned, release, with_stack};
+use crate::rules::manifest;
+
+/// The plan for replacing the only application's file.
+fn plan_between(old: &str, new: &str) -> Run {
+    with_stack(&[("a.yaml", old)]).write("a.yaml", new).run("plan")
+}
+
+fn exposing(spec: &str) -> String {
+    service("a", "").replace("LoadBalancer", &format!("LoadBalancer, {spec}"))
+}
+
+#[test]
+fn closed_port_has_a_row() {
+    plan_of("port-removed", "")
+        .expect(3, &["Service shop/web   port 443/TCP is closed", "Disruptive: 1 edit is harmful"]);
+    plan_of("port-removed", " -o json").expect(3, &["\"harmful\": ["]);
+}
+
+#[test]
+fn port_of_another_class_does_not_count() {
+    let text = exposing("loadBalancerClass: tailscale, ports: [{port: 80}]");
+    plan_between(&text, &text.replace("80", "81")).expect(0, &["Safe: "]);
+}
+
+#[test]
+fn port_must_keep_a_target() {
+    let with = |[target, declared]: [&str; 2]| {
+        let pod = format!("{{metadata: {{labels: {{app: a}}}}, spec: {{containers: [{{ports: [{declared}]}}]}}}}");
+        exposing(&format!("selector: {{app: a}}, ports: [{{port: 80, targetPort: {target}}}]"))
+            + &manifest("apps/v1", "Deployment", "a, namespace: web", &format!("spec: {{template: {pod}}}"))
+    };
+    let http = "{name: http, containerPort: 8080}";
+    for (old, new, code, text) in [
+        (["http", http], ["http", "{name: web, containerPort: 8080}"], 3, "no pod has a port named http"),
+        (["http", http], ["web", http], 3, "no pod has a port named web"),
+        (["8080", http], ["8080", "{containerPort: 8081}"], 3, "may have no target"),
+        (["8080", ""], ["8081", ""], 3, "may have no target"),
+        (["8080", http], ["http", http], 0, "Safe: "),
+        (["8080", http], ["8081", "{containerPort: 8081}"], 0, "Safe: "),
+        (["typo", http], ["http", http], 0, "Safe: "),
+    ] {
+        plan_between(&with(old), &with(new)).expect(code, &[text]);
+    }
+}
+
+#[test]
+fn source_ranges_may_only_grow() {
+    let with = |ranges| exposing(&format!("loadBalancerSourceRanges: [{ranges}]"));
+    for (wide, narrow) in
+        [("", "10.0.0.0/8"), ("10.0.0.0/8", "10.1.0.0/16"), ("10.1.0.0/16, 10.2.0.0/16", "10.2.0.0/16")]
+    {
+        plan_between(&with(wide), &with(narrow)).expect(3, &[&format!("clients outside {narrow} lose access")]);
+        plan_between(&with(narrow), &with(wide)).expect(0, &["Safe: "]);
+    }
+}
