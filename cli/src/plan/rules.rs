@@ -125,6 +125,7 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
 
     // lbstack itself
     (on(&[Field], &[Stack]).at(r"spec\.profile"), Harmless, "the plan compares the switches that it stands for"),
+    (on(&[Field], &[Stack]).at(r"spec\.rollout").when(|it| it.values[0] == "Guarded"), Harmful, "it turns the guard off, so the operator no longer holds back a harmful commit"),
     (on(FIELDS, &[Stack]).at(STACK_OPERATION), Harmless, NO_EFFECT),
     (on(&[Field], &[Stack]).at(PLACEMENT).when(knows_nodes), Simulated, SIMULATED),
     (on(&[Field], &[Stack]).at(PLACEMENT), Unverified(Live), "it selects nodes or interfaces, which are unknown"),

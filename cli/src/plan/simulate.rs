@@ -107,9 +107,10 @@ pub(super) fn fill(
         if matches!(effects, Effects::Harmless) {
             lines.extend(unknown::abandoned(&old, &before, &after));
         }
-        let (unmet, warnings) = requests::unmet((&old, &before), (&new, &after));
-        plan.unmet = unmet;
-        new.report(warnings);
+        let unmet = requests::unmet((&old, &before), (&new, &after));
+        plan.unmet = unmet.names;
+        new.report(unmet.warnings);
+        lines.extend(unmet.lines);
         plan.notes.extend(advice::notes(&lines, plan.unknown.removes, history.reader.options, [&old, &new]));
         plan.conclude(lines, effects);
         approval::add_hold(plan, &simulation, [&running, &before, &after], &nodes);

@@ -212,12 +212,16 @@ fn listener_on_a_port_that_the_gateway_has_is_safe() {
 
 #[test]
 fn new_request_that_cannot_be_met_is_in_the_headline_and_fails_a_strict_plan() {
-    for name in ["new-service-waits", "foreign-request-edited"] {
-        plan_of(name, "").expect(0, &["Safe, but 1 new request cannot be met: "]);
-        plan_of(name, " --strict -o json").expect(3, &["\"result\": \"safe\"", "\"changed\": true", "\"unmet\": ["]);
+    let name = "new-service-waits";
+    plan_of(name, "").expect(0, &["Safe, but 1 new request cannot be met: "]);
+    plan_of(name, " --strict -o json").expect(3, &["\"result\": \"safe\"", "\"changed\": true", "\"unmet\": ["]);
+
+    let edited = "foreign-request-edited";
+    plan_of(edited, "").expect(3, &["Disruptive, and 1 new request", "has no effect", "lbstack.dev/loadBalancerIPs"]);
+
+    for name in [name, edited] {
         case(&format!("plan-{name}/after")).run("plan --strict").expect(0, &["Safe: "]);
     }
-    plan_of("foreign-request-edited", "").expect(0, &["has no effect", "lbstack.dev/loadBalancerIPs"]);
 }
 
 #[test]

@@ -58,3 +58,16 @@ fn source_ranges_may_only_grow() {
         plan_between(&with(narrow), &with(wide)).expect(0, &["Safe: "]);
     }
 }
+
+#[test]
+fn turning_the_guard_off_is_disruptive() {
+    plan_of("profile-dropped", "").expect(3, &["turns the guard off", "Disruptive: "]);
+}
+
+#[test]
+fn unmet_request_is_disruptive_only_for_an_existing_service() {
+    let asking = |address| release("app", &format!("values: {}", pinned(address)));
+    plan_between(&asking("192.0.2.5"), &asking("192.0.2.50"))
+        .expect(3, &["it is in use", "Disruptive, and 1 new request"]);
+    plan_between("", &asking("192.0.2.50")).expect(0, &["Safe, but 1 new request"]);
+}
