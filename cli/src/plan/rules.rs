@@ -54,7 +54,6 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     // New objects
     (on(&[Added], ANY).when(redefines_object), Unverified(Review), "it defines an existing object or release again, in another way"),
     (on(&[Added], ANY).when(acts_on_others), Unverified(Review), "it is new, and acts on objects that exist"),
-    (on(&[Added], ANY).when(is_rival), Unverified(Review), "another load balancer may take over the Services that have no class"),
     (on(&[Added], ANY), Harmless, "a new object takes no address from another"),
 
     // Instructions to Flux that cannot take anything away

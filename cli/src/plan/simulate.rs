@@ -15,7 +15,7 @@ use super::outcome::{Effects, Impact};
 use super::report::Plan;
 use super::revision::{Reader, Version};
 use super::world::{self, World};
-use super::{advice, approval, changes, cilium, pods, ports, requests, rules, services, unknown};
+use super::{advice, approval, changes, platform, pods, ports, requests, rules, services, unknown};
 use crate::repository::desired::Desired;
 use crate::repository::finding::Finding;
 use crate::repository::schema::Schemas;
@@ -44,7 +44,7 @@ pub(super) fn fill(
     let live = live.as_deref();
     let Matches { matched, unmatched } = live.map(|live| matching::adopt(&mut old, &mut new, live)).unwrap_or_default();
     lines.extend(unmatched.into_iter().chain(pods::stopped(&old, &new)));
-    lines.extend(cilium::broken_requirements(&old, &new));
+    lines.extend(platform::assess(&old, &new));
     if is_sealed_and_unchanged(&old, &new) {
         new.findings = new.findings.into_iter().map(Finding::into_warning).collect();
         new.report(app_findings(&old, &new));

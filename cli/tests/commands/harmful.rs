@@ -71,3 +71,25 @@ fn unmet_request_is_disruptive_only_for_an_existing_service() {
         .expect(3, &["it is in use", "Disruptive, and 1 new request"]);
     plan_between("", &asking("192.0.2.50")).expect(0, &["Safe, but 1 new request"]);
 }
+
+#[test]
+fn stopping_the_service_proxy_or_starting_another_announcer_is_not_safe() {
+    let kube_vip = "spec: {template: {spec: {containers: [{env: [{name: svc_enable, value: 'VALUE'}]}]}}}";
+    for (text, [good, bad], reason) in [
+        (release("cilium", "values: {kubeProxyReplacement: VALUE}"), ["true", "false"], "service proxy off"),
+        ("cluster: {proxy: {disabled: VALUE}}".to_owned(), ["false", "true"], "service proxy off"),
+        (release("cilium", "values: {l2announcements: {enabled: VALUE}}"), ["false", "true"], "start to announce"),
+        (release("kube-vip", "values: {env: {VALUE}}"), ["svc_enable: 'false'", ""], "start to announce"),
+        (manifest("apps/v1", "DaemonSet", "vip", kube_vip), ["false", "true"], "start to announce"),
+        ("disable: [VALUE]".to_owned(), ["servicelb", "traefik"], "may take over"),
+    ] {
+        let [good, bad] = [good, bad].map(|value| text.replace("VALUE", value));
+        plan_between(&good, &bad).expect(3, &[reason]);
+        plan_between(&bad, &good).hides(reason);
+    }
+    plan_between(
+        "",
+        &manifest("cilium.io/v2alpha1", "CiliumL2AnnouncementPolicy", "lan", "spec: {loadBalancerIPs: true}"),
+    )
+    .expect(3, &["start to announce"]);
+}

@@ -15,18 +15,10 @@ use crate::plan::text::{has_address, mentions_service};
 use crate::plan::view::{View, may_make_service};
 use crate::plan::{gaps, pods, values};
 use crate::repository::desired::Desired;
-use crate::repository::kinds::{STACK, is_any_release, is_gateway};
-use crate::repository::services::{Service, blocks, inferred, manifest};
+use crate::repository::kinds::{STACK, is_gateway};
+use crate::repository::services::{Service, blocks, manifest};
 use crate::repository::unread::{LoadBalancer, Unread};
 
-/// The pools and charts with which another load balancer starts to give out addresses.
-const RIVAL_POOLS: [(&str, &str); 4] = [
-    ("metallb.io", "IPAddressPool"),
-    ("cilium.io", "CiliumLoadBalancerIPPool"),
-    ("purelb.io", "ServiceGroup"),
-    ("network.kubesphere.io", "Eip"),
-];
-const RIVAL_CHARTS: [&str; 4] = ["metallb", "kube-vip-cloud-provider", "purelb", "openelb"];
 /// The kind of the stand-in for a Flux Kustomization's path that the repository lacks.
 const FLUX_SOURCE: &str = "source of Kustomization";
 
@@ -41,13 +33,6 @@ pub(super) fn acts_on_others(Change { new, .. }: &Change<'_>) -> bool {
     new.own_role == Role::Policy
         || (new.role == Role::Release && new.object.document.kind() == "HelmChartConfig")
         || (new.role == Role::Dependency && new.own_role != new.role)
-}
-
-pub(super) fn is_rival(Change { new, context, .. }: &Change<'_>) -> bool {
-    let document = &new.object.document;
-    let is_rival = RIVAL_POOLS.contains(&(document.group(), document.kind()))
-        || (is_any_release(document) && RIVAL_CHARTS.contains(&inferred::chart_of(document, &context.new.entries)));
-    is_rival && new.object.left_out.is_none() && !context.old.objects.is_empty()
 }
 
 pub(super) fn holds_live_service(Change { old, context, .. }: &Change<'_>) -> bool {

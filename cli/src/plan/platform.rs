@@ -1,0 +1,160 @@
+//! Finds changes of the products that lbstack runs beside: the service proxy, and other load balancers.
+//!
+//! Neither the live Services nor a rendered chart show their effect, so the role of an object does not matter.
+
+use gitops::yaml::Document;
+use gitops::yaml::field::items;
+use gitops::{LeftOut, Object, helm};
+use serde_json::Value;
+
+use super::outcome::{Assessment, Fix, Line};
+use crate::repository::desired::Desired;
+use crate::repository::kinds::is_any_release;
+use crate::repository::services::inferred::chart_of;
+use crate::repository::values::all_values;
+
+mod cilium;
+
+/// The pools and charts with which another load balancer gives out addresses.
+const OTHER_POOLS: [(&str, &str); 4] = [
+    ("metallb.io", "IPAddressPool"),
+    ("cilium.io", "CiliumLoadBalancerIPPool"),
+    ("purelb.io", "ServiceGroup"),
+    ("network.kubesphere.io", "Eip"),
+];
+const OTHER_CHARTS: [&str; 4] = ["metallb", "kube-vip-cloud-provider", "purelb", "openelb"];
+
+const STOPS_PROXY: &str = "it turns a service proxy off, and no load balancer works unless the nodes run another";
+const ANNOUNCES: &str = "another product may start to announce the addresses of Services";
+const ALLOCATES: &str = "another load balancer may take over the Services that have no class";
+
+pub(super) fn assess(old: &Desired, new: &Desired) -> Vec<Line> {
+    let [before, after] = [old, new].map(Part::all_of);
+    let mut lines = cilium::broken_requirements(&before, &after);
+
+    lines.extend(surplus(&before, &after, Part::runs_proxy, STOPS_PROXY));
+    if !after.iter().any(Part::runs_proxy) {
+        lines.extend(surplus(&after, &before, Part::disables_kube_proxy, STOPS_PROXY));
+    }
+
+    if !old.objects.is_empty() {
+        lines.extend(surplus(&after, &before, Part::allocates, ALLOCATES));
+        lines.extend(surplus(&before, &after, Part::disables_servicelb, ALLOCATES));
+        lines.extend(surplus(&after, &before, Part::announces, ANNOUNCES));
+    }
+    lines
+}
+
+/// A line for each part that has a property in one version, and lacks it in the `other` one or is absent there.
+fn surplus<'a>(parts: &[Part<'a>], other: &[Part<'a>], has: fn(&Part<'a>) -> bool, reason: &str) -> Vec<Line> {
+    let known = Vec::from_iter(other.iter().filter(|part| has(part)).map(|part| part.document.id()));
+    parts
+        .iter()
+        .filter(|part| has(part) && !known.contains(&part.document.id()))
+        .map(|part| part.line(reason))
+        .collect()
+}
+
+/// An applied object, or a file without a kind, such as the configuration of Talos or k3s.
+struct Part<'a> {
+    document: &'a Document,
+    /// Empty unless it is a release.
+    chart: &'a str,
+    /// The merged values of a release, or the content of the file.
+    values: Value,
+}
+
+impl<'a> Part<'a> {
+    fn all_of(version: &'a Desired) -> Vec<Self> {
+        let mut parts = Vec::new();
+        for object @ Object { document, left_out, .. } in version.entries.iter() {
+            let mut part = Self { document, chart: "", values: Value::Null };
+            if is_any_release(document) {
+                let source =
+                    |kind: &str, name: &str| Some(&version.entries.find(kind, name, document.namespace())?.document);
+                part.chart = chart_of(document, &version.entries);
+                part.values = all_values(object, source).merged;
+            }
+
+            let is_file = document.kind() == helm::RELEASE && part.chart.is_empty();
+            if left_out.is_none() || (is_file && *left_out == Some(LeftOut::Unused)) {
+                parts.push(part);
+            }
+        }
+        parts
+    }
+
+    fn line(&self, reason: &str) -> Line {
+        Line {
+            place: self.document.place(),
+            object: self.document.qualified_title(),
+            reason: reason.to_owned(),
+            assessment: Assessment::Unverified(Fix::Review),
+        }
+    }
+
+    /// The values that it gives to a chart, which may be a subchart. A file may hold the values of any chart.
+    fn values_for(&self, chart: &str) -> &Value {
+        let is_own = self.chart.ends_with(chart) || self.chart.is_empty();
+        self.values.get(chart).unwrap_or(if is_own { &self.values } else { &Value::Null })
+    }
+
+    fn runs_proxy(&self) -> bool {
+        let value = &self.document.value;
+        match (self.document.kind(), self.document.name()) {
+            ("DaemonSet", "kube-proxy") => true,
+            ("ConfigMap", "cilium-config") => is_on(&value["data"]["kube-proxy-replacement"]),
+            ("Installation", _) => value["spec"]["calicoNetwork"]["linuxDataplane"] == "BPF",
+            _ => is_on(&self.values_for(cilium::CHART)["kubeProxyReplacement"]) || self.has_flag("--run-service-proxy"),
+        }
+    }
+
+    /// In the configuration of Talos, k3s or kubeadm.
+    fn disables_kube_proxy(&self) -> bool {
+        is_on(&self.values["cluster"]["proxy"]["disabled"])
+            || is_on(&self.values["disable-kube-proxy"])
+            || is_on(&self.document.value["proxy"]["disabled"])
+    }
+
+    fn disables_servicelb(&self) -> bool {
+        self.values.get("disable").is_some_and(|parts| parts.to_string().contains("servicelb"))
+    }
+
+    fn allocates(&self) -> bool {
+        OTHER_POOLS.contains(&(self.document.group(), self.document.kind())) || OTHER_CHARTS.contains(&self.chart)
+    }
+
+    fn announces(&self) -> bool {
+        let spec = &self.document.value["spec"];
+        match self.document.kind() {
+            "L2Advertisement" | "BGPAdvertisement" => self.document.group() == "metallb.io",
+            "CiliumL2AnnouncementPolicy" => is_on(&spec["loadBalancerIPs"]),
+            "CiliumBGPAdvertisement" => spec.to_string().contains("LoadBalancerIP"),
+            "CiliumBGPPeeringPolicy" => spec.to_string().contains("serviceSelector"),
+            "BGPConfiguration" => items(&spec["serviceLoadBalancerIPs"]).next().is_some(),
+            "DaemonSet" => self.has_variable("svc_enable") || self.has_flag("--advertise-loadbalancer-ip"),
+            // This chart announces Services by default.
+            _ if self.chart == "kube-vip" => self.values["env"].get("svc_enable").is_none_or(is_on),
+            _ => false,
+        }
+    }
+
+    fn containers(&self) -> impl Iterator<Item = &Value> {
+        items(&self.document.value["spec"]["template"]["spec"]["containers"])
+    }
+
+    fn has_flag(&self, flag: &str) -> bool {
+        let mut arguments = self.containers().flat_map(|container| items(&container["args"])).filter_map(Value::as_str);
+        arguments.any(|argument| argument.trim_end_matches("=true") == flag)
+    }
+
+    fn has_variable(&self, name: &str) -> bool {
+        let mut variables = self.containers().flat_map(|container| items(&container["env"]));
+        variables.any(|variable| variable["name"] == name && is_on(&variable["value"]))
+    }
+}
+
+/// Cilium wrote `strict` for true before 1.14.
+fn is_on(value: &Value) -> bool {
+    *value == true || value.as_str().is_some_and(|text| ["true", "strict"].contains(&text.to_lowercase().as_str()))
+}
