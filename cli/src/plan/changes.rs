@@ -6,6 +6,7 @@ use gitops::Object;
 use gitops::diff::{self, Edit};
 use gitops::substitute::{Unset, Variable};
 use gitops::yaml::Place;
+use gitops::yaml::field::follow;
 use operator_core::simulation::Decision;
 use serde_json::{Value, json};
 
@@ -15,6 +16,8 @@ use super::roles::{self, Role};
 use super::view::View;
 use crate::repository::kinds::is_core;
 use crate::repository::services::{inferred, manifest};
+
+const TOLERATIONS: &str = "spec.speakers.tolerations";
 
 /// How an object differs. One edited object can have several changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +98,16 @@ pub(super) fn of_stack<'a>(context: &'a Context<'a>, stack: &'a Object, decision
         let place = layers.place_of(&edit.field);
         Change::new(context, Kind::Edited, side, side).of_field(edit, place)
     };
-    diff::fields(&old, &new).into_iter().map(change).collect()
+
+    // Tolerations have no names, and a further field narrows one, so their list is compared as a whole.
+    let mut edits = diff::fields(&old, &new);
+    if edits.extract_if(.., |edit| edit.field.starts_with(TOLERATIONS)).count() > 0 {
+        edits.push(Edit {
+            field: TOLERATIONS.to_owned(),
+            values: [&old, &new].map(|stack| follow(stack, TOLERATIONS).1),
+        });
+    }
+    edits.into_iter().map(change).collect()
 }
 
 /// The objects of both versions with their roles.

@@ -26,6 +26,7 @@ pub(super) enum Assumption {
     ControllerUpgrade,
     Upgrade,
     MissingPath,
+    NoMaintenance,
 }
 
 impl Assumption {
@@ -38,6 +39,7 @@ impl Assumption {
                 "This plan assumes that a setting changes no Service unless it is a boolean, a zero, or about Services, ports, names or labels."
             }
             Self::ControllerUpgrade => "This plan assumes that another version of a controller keeps its Services.",
+            Self::NoMaintenance => "This plan assumes that no node is cordoned, or has a taint that drainOn lists.",
             Self::Upgrade => "This plan assumes that another version of lbstack keeps every address.",
             Self::MissingPath => {
                 "This plan assumes that a Flux Kustomization whose path was missing has no load balancer left to prune."

@@ -33,6 +33,7 @@ const VERSION: &str = r"(.*\.)?image(PullSecrets)?|spec\.(chart\.spec\.version|r
 const STACK_OPERATION: &str = r"spec\.(interval|readyPolicy|rollout|reachabilityProbes|onDeletion|fastFailover|speakers\.(logLevel|labels|annotations|preempt))";
 const PLACEMENT: &str =
     r"spec\.speakers\.(nodeSelector|controlPlane|ignoreExcludeLabel|excludeInterfaces|affinity\.nodeAffinity)";
+const DRAINS: &str = r"spec\.speakers\.drainOn";
 const OPERATOR_PODS: &str = r"spec\.values\.(monitoring|commonLabels|operator\.(resources|podLabels|podAnnotations))|spec\.template\.spec\.containers\[[^\]]*\]\.resources";
 const SERVICE_PROXY: &str = r"spec\.(sessionAffinity(Config)?|internalTrafficPolicy|trafficDistribution|publishNotReadyAddresses|allocateLoadBalancerNodePorts|loadBalancerSourceRanges)";
 const VALUES: &str = r"spec\.values";
@@ -107,7 +108,7 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
 
     // Fields that the simulation reads
     (on(&[Input], &[Container]).at(r"metadata\.labels\.pod-security.*").when(may_refuse_pods), Unverified(Review), "it may keep pods from starting"),
-    (on(&[Input], &[Stack]).at(r"spec\.suspend").when(is_resumed), Unverified(Review), "resuming also applies every change that was made in the meantime"),
+    (on(&[Input], &[Stack]).at(r"spec\.suspend").when(was_on), Unverified(Review), "resuming also applies every change that was made in the meantime"),
     (on(&[Input], &[Container, Service]).at(r"metadata\.labels").when(is_unselected), Harmless, "no selector of the stack names this label"),
     (on(&[Input], ANY).when(is_secret), Unverified(Variables), "the configuration is secret, so nothing was simulated"),
     (on(&[Input], &[Service]).when(shares_with_inferred), Unverified(Live), "it may conflict with the Service of a chart that shares its address"),
@@ -127,8 +128,14 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(&[Field], &[Stack]).at(r"spec\.rollout").when(|it| it.values[0] == "Guarded"), Harmful, "it turns the guard off, so the operator no longer holds back a harmful commit"),
     (on(FIELDS, &[Stack]).at(STACK_OPERATION), Harmless, NO_EFFECT),
     (on(&[Field], &[Stack]).at(PLACEMENT).when(knows_nodes), Simulated, SIMULATED),
+    (on(&[Field], &[Stack]).at(r"spec\.speakers\.ignoreExcludeLabel").when(|it| !was_on(it)), Harmless, "it only lets more nodes announce"),
+    (on(&[Field], &[Stack]).at(r"spec\.speakers\.tolerations").when(only_adds_items), Harmless, "it only lets more nodes announce"),
     (on(&[Field], &[Stack]).at(PLACEMENT), Unverified(Live), "it selects nodes or interfaces, which are unknown"),
-    (on(&[Field], &[Stack]).at(r"spec\.speakers\.drainOn"), Unverified(Review), "addresses leave the nodes that are already cordoned or tainted"),
+    (on(&[Field], &[Stack]).at(DRAINS).when(|it| it.values[1].is_null() || it.values[1] == false), Harmless, "it drains fewer nodes"),
+    (on(&[Field], &[Stack]).at(DRAINS).when(drains_a_node), Harmful, "addresses leave a node that is already cordoned or tainted, which can reset connections"),
+    (on(&[Field], &[Stack]).at(DRAINS).when(knows_nodes), Harmless, "it drains no node today"),
+    (on(&[Field], &[Stack]).at(DRAINS), Assumed(NoMaintenance), "it drains only the nodes that are cordoned or tainted"),
+    (on(&[Field], &[Stack]).at(r"spec\.nodeRules").when(|it| !was_on(it)), Harmless, NO_EFFECT),
     (on(&[Field], &[Stack]).at(r"spec\.nodeRules"), Unverified(Review), "the return path and the API server's address may depend on it"),
     (on(FIELDS, &[Stack, OwnRelease, Installation]).at(VERSION), Assumed(Upgrade), "it selects the version of lbstack"),
     (on(FIELDS, &[OwnRelease, Installation]).at(OPERATOR_PODS), Harmless, NO_EFFECT),

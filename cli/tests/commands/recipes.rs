@@ -104,6 +104,15 @@ fn renaming_the_peer_resets_no_session() {
 }
 
 #[test]
+fn step_to_production_is_safe_with_its_privileges() {
+    let checkout = start(&[]);
+    checkout.write("install.yaml", &checkout.run("manifests").text).commit();
+    checkout.write("install.yaml", &checkout.run("manifests --fast-failover --node-rules").text);
+    apply(&checkout, "spec: {profile: Production}");
+    checkout.run("plan --offline").expect(0, &["assumes that no node is cordoned", "Safe: "]);
+}
+
+#[test]
 fn production_profile_holds_the_removals() {
     for (name, statement) in [
         ("change-the-range", "`profile: Production` holds it back"),
@@ -194,7 +203,7 @@ fn check(text: &str) -> Result<()> {
             apply(&checkout, block);
             (planned, is_checked) = (plan(&checkout), false);
             ensure!(
-                planned["findings"][0].is_null() && planned["unmet"].is_null(),
+                planned["findings"][0].is_null() && planned["unmet"].is_null() && planned["unknown"].is_null(),
                 "the plan has a problem: {planned:#}"
             );
         } else if language == "console" {

@@ -6,6 +6,7 @@ use gitops::yaml::field::{follow, items};
 use gitops::{Object, helm};
 use operator_core::address::ServiceKey;
 use operator_core::address::input::request::sharing_key;
+use operator_core::reach::NodeState;
 use serde_json::{Value, json};
 
 use crate::plan::changes::Change;
@@ -83,7 +84,11 @@ pub(super) fn lacks_kustomize(change: &Change<'_>) -> bool {
     change.cause.ends_with(gitops::NOT_INSTALLED)
 }
 
-pub(super) fn is_resumed(change: &Change<'_>) -> bool {
+pub(super) fn only_adds_items(Change { values: [old, new], .. }: &Change<'_>) -> bool {
+    items(old).all(|item| items(new).any(|kept| kept == item))
+}
+
+pub(super) fn was_on(change: &Change<'_>) -> bool {
     change.values[0] == true
 }
 
@@ -96,6 +101,14 @@ pub(super) fn is_secret(change: &Change<'_>) -> bool {
 pub(super) fn is_unselected(change: &Change<'_>) -> bool {
     let key = change.field.trim_start_matches("metadata.labels.");
     is_secret(change) && !json!(change.context.new.commit().manifests).to_string().contains(key)
+}
+
+/// Whether a known node has the cordon or the taint that the edit adds to `drainOn`.
+pub(super) fn drains_a_node(Change { context, values: [_, new], .. }: &Change<'_>) -> bool {
+    context.nodes.iter().any(|node| match new.as_str() {
+        Some(key) => node.taints.iter().any(|taint| taint.key == key),
+        None => node.state == NodeState::Leaving,
+    })
 }
 
 pub(super) fn knows_nodes(Change { context, field, .. }: &Change<'_>) -> bool {
