@@ -22,6 +22,7 @@ use crate::repository::services::inferred::{installed_as, prefixed_name};
 
 mod fetch;
 mod program;
+mod random;
 
 /// Charts refuse to render a monitor without these. Another chart usually installs them, so no manifest shows them.
 const MONITORING_KINDS: [&str; 3] = ["ServiceMonitor", "PodMonitor", "PrometheusRule"];
@@ -179,8 +180,7 @@ impl Renderer<'_> {
         let mut flags = flags.to_vec();
         flags.push(format!("--namespace={}", namespace.unwrap_or("default")));
         let template = || program.template(&name, &chart, &values, &flags);
-        let (mut output, again) = (template()?, template()?);
-        ensure!(output.len() == again.len(), "its chart makes objects at random");
+        let output = template()?;
         ensure!(
             !output.iter().any(|it| is_any_release(it) || gitops::is_applier(it)),
             "its chart installs further releases or applications"
@@ -189,19 +189,7 @@ impl Renderer<'_> {
             output.iter().any(is_workload) || !pods::is_selected(version, release),
             "a load balancer may select its pods, and Helm's output shows none"
         );
-        output.iter_mut().zip(&again).for_each(|(first, second)| mask_random(&mut first.value, &second.value));
-        Ok(output)
-    }
-}
-
-/// Replaces the values that differ between two runs on the same input, so that they are equal in both versions.
-fn mask_random(first: &mut Value, second: &Value) {
-    if let Some(map) = first.as_object_mut() {
-        map.iter_mut().for_each(|(key, value)| mask_random(value, &second[key]));
-    } else if let Some(list) = first.as_array_mut() {
-        list.iter_mut().enumerate().for_each(|(index, value)| mask_random(value, &second[index]));
-    } else if *first != *second {
-        *first = if first.is_string() { rendered::PLACEHOLDER.into() } else { Value::Null };
+        random::stable_output([output, template()?])
     }
 }
 

@@ -80,7 +80,7 @@ pub(super) fn replace(contents: &mut Contents, id: &str, output: Vec<Document>) 
     }
 }
 
-fn is_needed(document: &Document, has_source: bool) -> bool {
+pub(super) fn is_needed(document: &Document, has_source: bool) -> bool {
     is_core(document, "Service")
         || is_gateway(document)
         || (embeds_load_balancer(document) && !is_lbstack(document))

@@ -10,6 +10,7 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use super::*;
+use crate::advice::path_with;
 use crate::layouts::{pinned, release, with_stack};
 use crate::rules::manifest;
 
@@ -162,4 +163,44 @@ fn helm_gets_neither_the_plugins_nor_the_home_of_the_user() {
     command.env_clear().envs(["PATH", "HOME", "HELM_PLUGINS", "XDG_DATA_HOME"].map(|name| (name, home)));
     command.current_dir(&clone.edit("a.yaml", "1.0.0", "2.0.0").0);
     Run::of(command.args(["plan", "--render", "--offline"])).expect(3, &["inherited []"]);
+}
+
+#[test]
+#[ignore = "needs helm; run `make kustomize`"]
+fn random_order_of_objects_changes_no_plan() {
+    let clone = Checkout::of("repositories/plan-harmless-render-order");
+    let first = clone.run("plan ./before ./after --render");
+    first.expect(0, &["shop/game-main", "Safe: "]);
+    for _ in 1..20 {
+        assert_eq!(clone.run("plan ./before ./after --render").text, first.text);
+    }
+}
+
+/// Plans a new address with a stand-in for Helm that prints `outputs` in turn. `$ip` in them is the pinned address.
+fn plan_with_outputs([first, second]: [&str; 2]) -> Run {
+    let script = format!(
+        r#"PATH=/usr/bin:/bin; ip=$(grep -o '192[0-9.]*' $3)
+        if rm odd 2>/dev/null; then echo "{second}"; else touch odd; echo "{first}"; fi"#
+    );
+    let path = path_with("helm", &script);
+    let clone = local_chart("{{ unused }}", &format!("values: {}", pinned("192.0.2.5")));
+    lbstack_with(path.0.path(), clone.edit("a.yaml", "2.5", "2.6").0.path(), "plan --render")
+}
+
+/// A repository with the release `web/a` of a chart that has one template.
+fn local_chart(template: &str, spec: &str) -> Checkout {
+    with_stack(&[
+        ("a.yaml", &release("./chart, sourceRef: {kind: GitRepository, name: flux-system}", spec)),
+        ("chart/Chart.yaml", "apiVersion: v2\nname: app\nversion: 1.0.0"),
+        ("chart/templates/all.yaml", template),
+    ])
+}
+
+#[test]
+fn random_output_hides_no_changed_address() {
+    let pinned = service("a", "annotations: {lbstack.dev/loadBalancerIPs: $ip}");
+    let other = service("b", "");
+    plan_with_outputs([&format!("{pinned}{other}"), &format!("{other}{pinned}")])
+        .expect(3, &["1 Service moves, 1 Service keeps"]);
+    plan_with_outputs([&pinned, &service("a", "")]).expect(3, &["of Service a at random", "1 Service moves"]);
 }
