@@ -178,14 +178,29 @@ pub fn parameter_layer(earlier: &[Document], path: &str, text: &str, is_string: 
     let mut layer = json!({});
     // An index changes one item of a list that earlier values define, while a layer replaces the whole list.
     earlier.iter().filter(|_| path.contains('[')).for_each(|earlier| merge(&mut layer, &earlier.value));
-    let is_typed = ["true", "false", "null"].contains(&text) || text.parse::<i64>().is_ok();
     let value = match text.strip_prefix('{').and_then(|list| list.strip_suffix('}')) {
-        Some(list) => list.split(',').collect(),
-        None if is_typed && !is_string => yaml::plain(text),
-        None => text.into(),
+        Some(list) => list.split(',').map(|item| parameter(item, is_string)).collect(),
+        None => parameter(text, is_string),
     };
     set(&mut layer, path, value);
     layer
+}
+
+/// The values that an entry of Flux's `valuesFrom` with a `targetPath` adds. Quotes around the text make it a string.
+pub fn target_path_layer(earlier: &[Document], path: &str, text: &str) -> Value {
+    let quoted = ['"', '\''].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote));
+    parameter_layer(earlier, path, quoted.unwrap_or(text), quoted.is_some())
+}
+
+/// Helm reads booleans and null in any case, and integers unless they have a leading zero.
+fn parameter(text: &str, is_string: bool) -> Value {
+    let typed = match text.to_lowercase().as_str() {
+        _ if is_string => None,
+        word @ ("true" | "false" | "null" | "0") => Some(yaml::plain(word)),
+        _ if text.starts_with('0') => None,
+        _ => text.parse::<i64>().ok().map(Value::from),
+    };
+    typed.unwrap_or_else(|| text.replace("\\,", ",").into())
 }
 
 /// The objects of the chart in `directory`: its plain manifests and its release. The other files of the

@@ -14,11 +14,14 @@ use self::program::Helm;
 use super::clusters::ClusterChange;
 use super::helm::{self, Remote, Source};
 use super::options::Options;
+use super::outcome::{Assessment, Line};
 use super::revision::Version;
 use super::{pods, rendered};
 use crate::repository::desired::Desired;
-use crate::repository::kinds::{Configuration, is_any_release, is_installation, is_workload};
-use crate::repository::services::inferred::{installed_as, prefixed_name};
+use crate::repository::kinds::{
+    Configuration, is_any_release, is_gateway, is_installation, is_load_balancer, is_workload,
+};
+use crate::repository::services::inferred::{chart_of, installed_as, prefixed_name};
 
 mod fetch;
 mod program;
@@ -57,6 +60,7 @@ pub(super) fn render<'a>(
         for (id, title) in concerned(versions) {
             match renderer.both(&id, versions, &flags) {
                 Ok(outputs) => {
+                    change.files.extend(reinstallation(&id, versions, &outputs[0]));
                     contents.iter_mut().zip(outputs).for_each(|(it, output)| rendered::replace(it, &id, output));
                 }
                 Err(error) => change.notes.push(failure(&title, &error)),
@@ -65,6 +69,29 @@ pub(super) fn render<'a>(
         [change.old, change.new] = contents.map(|it| Desired::collect(it, options.cluster.namespace.as_deref()));
     }
     Ok(())
+}
+
+/// helm-controller uninstalls a release whose chart gets another name, even if the output stays the same.
+fn reinstallation(id: &str, versions: [&Desired; 2], old_output: &[Document]) -> Option<Line> {
+    let [old, new] = versions.map(|version| {
+        let release = helm::releases_with_id(version, id).pop()?;
+        let local_name = release.document.value["spec"]["chartName"].as_str();
+        Some((release, local_name.unwrap_or_else(|| chart_of(&release.document, &version.entries))))
+    });
+    let ((old, old_chart), (Object { document, .. }, new_chart)) = old.zip(new)?;
+
+    let is_in_place = document.value["spec"]["upgrade"]["chartNameChangeStrategy"] == "InPlaceUpdate";
+    let is_reinstalled = document.kind() == "HelmRelease" && old_chart != new_chart && !is_in_place;
+    let has_clients = old_output.iter().any(|object| is_load_balancer(object) || is_gateway(object))
+        || pods::is_selected(versions[0], old);
+    (is_reinstalled && has_clients).then(|| Line {
+        place: document.place(),
+        object: document.qualified_title(),
+        reason: format!(
+            "its chart changes from {old_chart} to {new_chart}, so Flux first uninstalls its Services and pods"
+        ),
+        assessment: Assessment::Harmful,
+    })
 }
 
 /// A pull request chooses the text, so it must not leave its code span in Markdown.
@@ -88,21 +115,23 @@ fn concerned([old, new]: [&Desired; 2]) -> BTreeMap<String, String> {
     for (version, other) in [(old, new), (new, old)] {
         let own = Configuration::among(&version.entries);
         for release in helm::releases(version) {
-            let is_same = |it: &Object| {
-                it.is_same(release)
-                    && Remote::of(it, other) == Remote::of(release, version)
-                    && values_from(it, other) == values_from(release, version)
-            };
             let is_read = release.is_expanded || own.has(&release.document) || is_installation(release, false);
             let is_selected = pods::selecting(version, release).any(|service| rerouted.contains(&service.facts.key));
-            if !is_read
-                && (is_selected || !helm::releases_with_id(other, &release.document.id()).into_iter().any(is_same))
-            {
+            if !is_read && (is_selected || differs(release, version, other)) {
                 found.insert(release.document.id(), release.document.qualified_title());
             }
         }
     }
     found
+}
+
+/// Whether the `other` version lacks a release of `version`, or gives Helm other input for it.
+fn differs(release: &Object, version: &Desired, other: &Desired) -> bool {
+    !helm::releases_with_id(other, &release.document.id()).into_iter().any(|namesake| {
+        namesake.is_same(release)
+            && Remote::of(namesake, other) == Remote::of(release, version)
+            && values_from(namesake, other) == values_from(release, version)
+    })
 }
 
 /// The repository's objects that the `valuesFrom` of a release names, and those from which a controller makes them.
@@ -131,7 +160,12 @@ impl Renderer<'_> {
             releases.iter().all(|it| it.len() <= 1),
             "several releases have this name; choose a cluster with --path"
         );
+        let mut flags = flags.clone();
         if let Some((old, new)) = releases[0].first().zip(releases[1].first()) {
+            // Flux and k3s run `helm upgrade`, while Argo CD and kustomize render each version as an install.
+            if new.document.kind() != gitops::helm::RELEASE && differs(new, versions[1], versions[0]) {
+                flags[1].push("--is-upgrade".to_owned());
+            }
             for field in INSTALLER_FIELDS {
                 ensure!(
                     old.document.value["spec"][field] == new.document.value["spec"][field],

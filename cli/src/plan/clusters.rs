@@ -17,7 +17,7 @@ pub(super) struct ClusterChange {
     pub(super) name: Option<String>,
     pub(super) old: Desired,
     pub(super) new: Desired,
-    /// The assessments of the changed files from which no objects come, and of the input that was not read.
+    /// The assessments of the changed files from which no objects come, of unread input, and of reinstalled releases.
     pub(super) files: Vec<Line>,
     /// With `--render`, the objects of both versions, to which Helm's output is added.
     pub(super) contents: Option<[Contents; 2]>,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
-use gitops::helm::parameter_layer;
+use gitops::helm::target_path_layer;
 use gitops::substitute::values_of;
 use gitops::yaml::Document;
 use gitops::yaml::field::{items, merge, text};
@@ -87,7 +87,7 @@ fn merged(release: &Object, version: &Desired, secrets: Option<&[Document]>) -> 
             // `all_values` has a placeholder here, because a plan must not print a Secret.
             (Some(source), Some(path)) if supplies(reference, source) => {
                 let earlier = [source.with_value(values.clone())];
-                merge(&mut values, &parameter_layer(&earlier, path, values_of(source).get(&key)?, false));
+                merge(&mut values, &target_path_layer(&earlier, path, values_of(source).get(&key)?));
             }
             // Only the user knows whether the cluster has an optional source.
             (None, None) if reference["optional"] == true && secrets.is_some() => {}

@@ -1,9 +1,9 @@
 //! Merges the values of Helm releases, and derives the stack that a release of lbstack's chart installs.
 
 use crds::names::{GROUP, VERSION};
-use gitops::helm::parameter_layer;
+use gitops::helm::{parameter_layer, target_path_layer};
 use gitops::substitute::values_of;
-use gitops::yaml::field::{follow, items, merge, nest, text};
+use gitops::yaml::field::{follow, items, merge, text};
 use gitops::yaml::{Document, Place, parse};
 use gitops::{Contents, Object};
 use serde_json::{Value, json};
@@ -118,7 +118,7 @@ pub(crate) fn all_values<'a>(release: &Object, mut find: impl FnMut(&str, &str) 
             // The placeholder has the form of a variable, so that an address which depends on it counts as unknown.
             let placeholder = || format!("${{{}}}", text("valuesKey")).into();
             let known = value.filter(|_| is_readable).cloned().unwrap_or_else(placeholder);
-            targeted.push(Document::new(&release.place().file, nest(text("targetPath"), known)));
+            targeted.push((text("targetPath"), known));
             let field = format!("spec.values.{}", text("targetPath").replace('\\', ""));
             values.unread.extend((!is_readable).then(|| (field, json!(value.unwrap_or(reference)))));
         } else if let Ok(document) = read(reference, source) {
@@ -131,7 +131,11 @@ pub(crate) fn all_values<'a>(release: &Object, mut find: impl FnMut(&str, &str) 
         Ok(documents) => values.layers.extend(documents.unwrap_or_default()),
         Err(_) => values.layers.push(release.with_value(json!({"unparsed": release.value["spec"]["valuesContent"]}))),
     }
-    values.layers.extend(release.part("spec.values").into_iter().chain(targeted));
+    values.layers.extend(release.part("spec.values"));
+    for (path, value) in targeted {
+        let layer = target_path_layer(&values.layers, path, &text(&value));
+        values.layers.push(Document::new(&release.place().file, layer));
+    }
     for (path, value) in release.value["spec"]["set"].as_object().into_iter().flatten() {
         // k3s passes a quoted number as a string, but not a quoted boolean.
         let is_string = value.as_str().is_some_and(|it| it.parse::<i64>().is_ok());

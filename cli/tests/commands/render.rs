@@ -204,3 +204,22 @@ fn random_output_hides_no_changed_address() {
         .expect(3, &["1 Service moves, 1 Service keeps"]);
     plan_with_outputs([&pinned, &service("a", "")]).expect(3, &["of Service a at random", "1 Service moves"]);
 }
+
+#[test]
+#[ignore = "needs helm; run `make kustomize`"]
+fn release_is_rendered_as_helm_controller_applies_it() {
+    let template = format!("{{{{ if .Values.expose }}}}\n{}{{{{ end }}}}", service("a", ""));
+    let start = || {
+        let clone =
+            local_chart(&template, "valuesFrom: [{kind: ConfigMap, name: v, valuesKey: key, targetPath: expose}]");
+        clone.write("v.yaml", &manifest("v1", "ConfigMap", "v", "data: {key: 'True'}")).commit();
+        clone
+    };
+    start().edit("v.yaml", "True", "False").run("plan --render").expect(3, &LOSES);
+    start().edit("v.yaml", "True", "\"False\"").run("plan --render").expect(0, &["Safe: "]);
+    start()
+        .edit("chart/templates/all.yaml", "Values.expose", "Release.IsInstall")
+        .run("plan --render")
+        .expect(3, &LOSES);
+    start().edit("chart/Chart.yaml", "app", "other").run("plan --render").expect(3, &["Flux first uninstalls"]);
+}
