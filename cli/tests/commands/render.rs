@@ -223,3 +223,21 @@ fn release_is_rendered_as_helm_controller_applies_it() {
         .expect(3, &LOSES);
     start().edit("chart/Chart.yaml", "app", "other").run("plan --render").expect(3, &["Flux first uninstalls"]);
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "needs helm; run `make kustomize`"]
+fn oversized_chart_is_refused_before_its_end() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("'http://{}/app.tgz'", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        // The chart never ends: after 48 MiB, the server waits until Helm is gone.
+        let (mut stream, _) = listener.accept().unwrap();
+        let mut request = BufReader::new(stream.try_clone().unwrap()).lines().map_while(Result::ok);
+        request.find(String::is_empty);
+        _ = stream.write_all(&[b"HTTP/1.1 200 OK\r\n\r\n".to_vec(), vec![0; 48 << 20]].concat());
+        request.next();
+    });
+    let clone = with_stack(&[("a.yaml", &release(&url, &format!("values: {}", pinned("192.0.2.5"))))]);
+    clone.edit("a.yaml", "2.5", "2.6").run("plan --render").expect(3, &["the download has more than"]);
+}

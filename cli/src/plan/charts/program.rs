@@ -25,6 +25,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const NETWORK_VARIABLES: [&str; 8] =
     ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "NO_PROXY", "no_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR"];
 
+/// A further limit for a running Helm.
+type Check = fn(&Child) -> anyhow::Result<()>;
+
 pub(super) struct Helm {
     program: PathBuf,
     /// Helm's home and working directory. It has no plugins, logins or kubeconfig.
@@ -74,7 +77,8 @@ impl Helm {
             // Helm finds credential helpers on the PATH.
             command.env("HELM_REGISTRY_CONFIG", logins).envs(var_os("PATH").map(|path| ("PATH", path)));
         }
-        self.run(command.arg("--destination").arg(&directory).args(arguments)).context("helm pull")?;
+        self.run(command.arg("--destination").arg(&directory).args(arguments), ensure_small_download)
+            .context("helm pull")?;
         let file = fs::read_dir(directory)?.next().context("helm pull wrote no chart")??.path();
         ensure!(file.metadata()?.len() <= MAX_FILE_BYTES, "the chart has more than {MAX_FILE_BYTES} bytes");
         if let Some(cached) = cached {
@@ -97,7 +101,8 @@ impl Helm {
         let mut command = self.command("template");
         // Helm would request the URLs to which a chart's schema refers.
         command.arg("--values").arg(file.path()).args(["--skip-schema-validation", "--skip-tests"]);
-        let output = self.run(command.args(flags).args(["--", name]).arg(chart)).context("helm template")?;
+        let output =
+            self.run(command.args(flags).args(["--", name]).arg(chart), |_| Ok(())).context("helm template")?;
         yaml::parse(&format!("chart of {name}"), &output).ok().context("Helm's output cannot be parsed")
     }
 
@@ -107,11 +112,11 @@ impl Helm {
         command
     }
 
-    fn run(&self, command: &mut Command) -> anyhow::Result<String> {
+    fn run(&self, command: &mut Command, check: Check) -> anyhow::Result<String> {
         ensure!(Instant::now() < self.deadline, "the charts took more than {TOTAL_TIMEOUT:?} in all");
         let (output, errors) = (NamedTempFile::new()?, NamedTempFile::new()?);
         let mut child = command.stdout(output.reopen()?).stderr(errors.reopen()?).spawn()?;
-        let has_succeeded = wait(&mut child, [output.as_file(), errors.as_file()]);
+        let has_succeeded = wait(&mut child, [output.as_file(), errors.as_file()], check);
         _ = child.kill();
         child.wait()?;
         if has_succeeded? {
@@ -124,7 +129,7 @@ impl Helm {
 }
 
 /// Whether the child succeeded. After an error, it may still be running.
-fn wait(child: &mut Child, outputs: [&File; 2]) -> anyhow::Result<bool> {
+fn wait(child: &mut Child, outputs: [&File; 2], check: Check) -> anyhow::Result<bool> {
     let start = Instant::now();
     loop {
         let status = child.try_wait()?;
@@ -135,8 +140,24 @@ fn wait(child: &mut Child, outputs: [&File; 2]) -> anyhow::Result<bool> {
             return Ok(status.success());
         }
         ensure!(start.elapsed() < CALL_TIMEOUT, "it took more than {CALL_TIMEOUT:?}");
+        check(child)?;
         std::thread::sleep(POLL_INTERVAL);
     }
+}
+
+/// Helm keeps a download in memory until it is complete, so only the count of the bytes that it has read shows the size.
+/// Linux has that count (proc_pid_io(5)). Elsewhere, the size is checked after the download.
+fn ensure_small_download(child: &Child) -> anyhow::Result<()> {
+    /// Room for certificates and the protocols' own bytes.
+    const OVERHEAD_BYTES: u64 = 2 << 20;
+
+    let counts = fs::read_to_string(format!("/proc/{}/io", child.id())).unwrap_or_default();
+    let count = |name: &str| counts.lines().find_map(|line| line.strip_prefix(name)?.parse::<u64>().ok()).unwrap_or(0);
+
+    // Helm writes the index of a repository to a file, and reads it a second time from there.
+    let pending = count("rchar: ").saturating_sub(2 * count("wchar: "));
+    ensure!(pending <= MAX_FILE_BYTES + OVERHEAD_BYTES, "the download has more than {MAX_FILE_BYTES} bytes");
+    Ok(())
 }
 
 fn cache() -> Option<PathBuf> {
