@@ -92,12 +92,13 @@ fn convert(objects: &[Object], replaced: &[Object], input: &Input, notes: &Notes
     if draft.is_empty() {
         return None;
     }
-    services::adapt(objects, &mut draft);
+    let load_balancers = services::load_balancers(objects, &input.releases, notes);
+    services::adapt(&load_balancers, objects, &mut draft);
     // The files do not always show which of two objects with one name the cluster has.
     replaced.iter().for_each(|object| services::nested_requests(&object.root()));
     let stack = draft.finish();
     if let Some(checked) = check(&stack, notes) {
-        services::check_takeover(objects, &checked, &draft);
+        services::check_takeover(&load_balancers, objects, &checked, &draft);
     }
     Some(stack)
 }

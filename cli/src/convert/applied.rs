@@ -18,10 +18,12 @@ use super::source::Object;
 
 /// The documents to convert from a directory. `found` are those of all its files, as they are written.
 /// `others` gets the documents that nothing applies and that are not a product's own objects.
+/// `releases` gets the Helm releases that have more than a manifest, such as files of values.
 pub(super) fn documents(
     directory: &Path,
     found: Vec<Document>,
     others: &mut Vec<Document>,
+    releases: &mut Vec<gitops::Object>,
     notes: &Notes,
 ) -> anyhow::Result<Vec<Document>> {
     let repository = discover(directory).ok();
@@ -35,6 +37,9 @@ pub(super) fn documents(
         ..Options::default()
     };
     let mut roots = Snapshot::read(&files, &absolute(directory), &options)?.roots;
+    let all = roots.iter().flat_map(|root| &root.contents.objects);
+    releases
+        .extend(all.filter(|object| object.document.kind() == helm::RELEASE || object.local_chart.is_some()).cloned());
     let configures = |root: &Root| root.contents.documents().any(is_configuration);
     // Then the repository does not show what applies the configuration, and every file counts.
     if !roots.iter().any(configures) && found.iter().any(is_configuration) {

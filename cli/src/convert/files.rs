@@ -13,6 +13,7 @@ use super::source::Object;
 use super::unused::{self, Candidates};
 use super::{applied, from_cluster, helm};
 use crate::output::list;
+use crate::repository::kinds::is_any_release;
 
 /// Words, in lower case, of the files that may configure one of the products.
 const PRODUCT_WORDS: [&str; 16] = [
@@ -43,6 +44,8 @@ pub(super) struct Input {
     pub(super) documents: Vec<Document>,
     /// The files that were found in a directory and have no manifest that mentions a product.
     pub(super) unrelated: BTreeSet<PathBuf>,
+    /// The Helm releases whose values are not all in their manifests.
+    pub(super) releases: Vec<gitops::Object>,
     pub(super) candidates: Candidates,
 }
 
@@ -53,10 +56,20 @@ pub(super) fn read(paths: &[PathBuf], notes: &Notes) -> anyhow::Result<Input> {
             let mut found = Input::default();
             Tree::directory(path).manifests(path)?.iter().try_for_each(|file| found.add_found(file))?;
             input.candidates.search(path, &found.documents);
-            input.documents.extend(applied::documents(path, found.documents, &mut input.candidates.unapplied, notes)?);
+            input.documents.extend(applied::documents(
+                path,
+                found.documents,
+                &mut input.candidates.unapplied,
+                &mut input.releases,
+                notes,
+            )?);
             input.unrelated.extend(found.unrelated);
         } else {
-            input.documents.extend(read_named(path)?);
+            let documents = read_named(path)?;
+            input
+                .releases
+                .extend(documents.iter().filter(|document| !is_any_release(document)).flat_map(helm::releases_in));
+            input.documents.extend(documents);
         }
     }
     helm::add_releases(&mut input.documents, notes);

@@ -90,7 +90,8 @@ pub(super) fn mark_used(objects: &[Object], notes: &Notes) {
     }
 }
 
-fn releases_in(document: &Document) -> Vec<Entry> {
+/// The releases that k3s, Argo CD, kustomize or an umbrella chart makes from a document.
+pub(super) fn releases_in(document: &Document) -> Vec<Entry> {
     if document.group() == "helm.cattle.io" {
         let chart = chart_of(document, &gitops::Objects::default()).to_owned();
         let release = json!({"metadata": {}, "spec": {"chart": {"spec": {"chart": chart}}}});
@@ -107,10 +108,7 @@ fn releases_in(document: &Document) -> Vec<Entry> {
         return vec![Entry { values, ..Entry::new(document.with_value(release)) }];
     }
     let (is_chart, is_application) = (document.place().file.ends_with("Chart.yaml"), document.kind() == "Application");
-    let text = || document.value.to_string();
-    if !(is_chart || is_application || document.value["helmCharts"].is_array())
-        || !CHARTS.iter().any(|it| text().contains(it))
-    {
+    if !(is_chart || is_application || document.value["helmCharts"].is_array()) {
         return Vec::new();
     }
     let directory = absolute(&document.directory().join("."));

@@ -8,17 +8,16 @@ use crds::names::{LOAD_BALANCER_CLASS, annotation};
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::ServiceFacts;
 use operator_core::address::input::request;
-use operator_core::address::input::view::ServiceView;
 use operator_core::simulation::{Commit, Inputs, Outcome, Simulation};
 use operator_core::stack::input::manifests::Stack;
-use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::draft::{Draft, Protocol};
-use super::notes::{COLD_START, Severity};
+use super::notes::{COLD_START, Notes, Severity};
 use super::source::{Field, Object, of_kind};
+use super::{from_cluster, helm};
 use crate::output;
-use crate::repository::kinds::is_load_balancer;
+use crate::repository::services::{Inventory, Service};
 
 /// Requests in the other products' annotations, and lbstack's annotation for each.
 const REQUESTS: [(&str, &str); 11] = [
@@ -48,26 +47,59 @@ const ONE_PROTOCOL: [(&str, Protocol); 2] =
     [("io.cilium/bgp-control-plane", Protocol::Layer2), ("io.cilium/l2-announcer", Protocol::Bgp)];
 const SELECT_SERVICES: &str = "label the Service, and give the advertisements `serviceSelectors`";
 
-fn load_balancers(objects: &[Object]) -> Vec<&Object> {
-    objects.iter().filter(|object| is_load_balancer(&object.document)).collect()
+pub(super) struct LoadBalancer {
+    service: Service,
+    /// Its manifest, for warnings about a field.
+    object: Object,
 }
 
-fn facts(service: &Object) -> Option<ServiceFacts> {
-    ServiceView::deserialize(&service.document.value).ok().map(|view| view.facts())
+impl LoadBalancer {
+    fn class(&self) -> &str {
+        self.service.facts.class.as_deref().unwrap_or_default()
+    }
+
+    /// Whether the Service is, or may be, one that the old product serves.
+    fn is_of_old_product(&self, draft: &Draft) -> bool {
+        let class = self.class();
+        let has_old_class = class == draft.class() || PREFIXES.iter().any(|prefix| class.starts_with(prefix));
+        class != LOAD_BALANCER_CLASS && (has_old_class || in_pools(&self.service.facts.status.addresses, draft))
+    }
+}
+
+/// The load balancers of the input, as `plan` and `validate` find them.
+pub(super) fn load_balancers(objects: &[Object], releases: &[gitops::Object], notes: &Notes) -> Vec<LoadBalancer> {
+    let mut all = gitops::Objects::from_iter(releases.iter().cloned());
+    // The old product's own objects and values name its class without making a Service.
+    for object in
+        objects.iter().filter(|object| !from_cluster::is_configuration(object) && !helm::is_known_release(object))
+    {
+        if all.with_id(&object.document.id()).next().is_none() {
+            all.push(gitops::Object::new(object.document.clone()));
+        }
+    }
+
+    let mut found = Vec::new();
+    for service in Inventory::of(&all).load_balancers {
+        let mut manifest = service.manifest.clone();
+        if let Some(origin) = service.origin() {
+            manifest.value["metadata"]["name"] = origin.name.rsplit('/').next().into();
+        }
+        found.push(LoadBalancer { service, object: Object::new(manifest, notes) });
+    }
+    found
 }
 
 /// Gives the stack the Services' class, and warns about annotations that must change.
-pub(super) fn adapt(objects: &[Object], draft: &mut Draft) {
-    let services = load_balancers(objects);
-    let ours: Vec<_> = services.iter().filter(|service| is_of_old_product(service, draft)).collect();
-    let classes: BTreeSet<_> = ours.iter().map(|service| class(service)).collect();
+pub(super) fn adapt(load_balancers: &[LoadBalancer], objects: &[Object], draft: &mut Draft) {
+    let ours: Vec<_> = load_balancers.iter().filter(|found| found.is_of_old_product(draft)).collect();
+    let classes: BTreeSet<_> = ours.iter().map(|found| found.class()).collect();
     if let [only] = Vec::from_iter(classes)[..]
         && draft.class().is_empty()
     {
         draft.set("loadBalancerClass", only.into());
     }
-    for service in ours {
-        let class = class(service);
+    for found @ LoadBalancer { object: service, .. } in ours {
+        let class = found.class();
         if !class.is_empty() && class != draft.class() {
             service.spec().get("loadBalancerClass").warn(&format!(
                 "the stack serves another class; recreate the Service with the class {LOAD_BALANCER_CLASS}"
@@ -79,7 +111,11 @@ pub(super) fn adapt(objects: &[Object], draft: &mut Draft) {
                 .get("loadBalancerClass")
                 .warn_of_more("Cilium used one protocol for this class", SELECT_SERVICES);
         }
-        annotations(service, draft);
+        // The search below finds the annotations in values, with their exact place.
+        if found.service.origin().is_none() {
+            annotations(service);
+        }
+        warn_of_missing_pools(service, draft);
         warn_of_api_server(service);
     }
     objects.iter().filter(|object| !object.is("", "Service")).for_each(|object| nested_requests(&object.root()));
@@ -122,23 +158,11 @@ fn warn_of_request(key: &str, annotations: &Field<'_>) -> bool {
     true
 }
 
-fn class(service: &Object) -> &str {
-    service.spec().value["loadBalancerClass"].as_str().unwrap_or_default()
-}
-
-/// Whether the Service is, or may be, one that the old product serves.
-fn is_of_old_product(service: &Object, draft: &Draft) -> bool {
-    let class = class(service);
-    let is_in_pool = || facts(service).is_some_and(|facts| in_pools(&facts.status.addresses, draft));
-    class != LOAD_BALANCER_CLASS
-        && (class == draft.class() || PREFIXES.iter().any(|prefix| class.starts_with(prefix)) || is_in_pool())
-}
-
 fn in_pools(addresses: &[IpAddr], draft: &Draft) -> bool {
     addresses.iter().any(|address| draft.pool_of(*address).is_some())
 }
 
-fn annotations(service: &Object, draft: &Draft) {
+fn annotations(service: &Object) {
     let all = service.root().at("metadata.annotations");
     let starts_with = |key: &str, prefixes: &[&str]| prefixes.iter().any(|prefix| key.starts_with(prefix));
     for (key, field) in all.entries() {
@@ -150,7 +174,13 @@ fn annotations(service: &Object, draft: &Draft) {
             field.warn(&format!("lbstack does not read this annotation; list the Service's addresses in {ours}"));
         } else if starts_with(key, &PREFIXES) && !starts_with(key, &REPORTS) {
             field.warn("lbstack does not read this annotation");
-        } else if key.ends_with("/address-pool") {
+        }
+    }
+}
+
+fn warn_of_missing_pools(service: &Object, draft: &Draft) {
+    for (key, field) in service.root().at("metadata.annotations").entries() {
+        if key.ends_with("/address-pool") {
             let names = field.value.as_str().unwrap_or_default().split(',').map(str::trim);
             for name in names.filter(|name| !name.is_empty() && !draft.has_pool(name)) {
                 field.warn(&format!("the stack has no pool {name}; correct the annotation before you switch"));
@@ -160,8 +190,8 @@ fn annotations(service: &Object, draft: &Draft) {
 }
 
 /// Runs the operator's own allocator on the Services that hold an address, and reports each one that would lose it.
-pub(super) fn check_takeover(objects: &[Object], stack: &Value, draft: &Draft) {
-    let services = load_balancers(objects).into_iter().filter_map(|service| Some((service, facts(service)?)));
+pub(super) fn check_takeover(load_balancers: &[LoadBalancer], objects: &[Object], stack: &Value, draft: &Draft) {
+    let services = load_balancers.iter().map(|found| (&found.object, found.service.facts.clone()));
     let holders: Vec<_> = services.filter(|(_, facts)| !facts.status.addresses.is_empty()).collect();
     let nodes = of_kind(objects, "", "Node").into_iter();
     let namespaces = of_kind(objects, "", "Namespace").into_iter();

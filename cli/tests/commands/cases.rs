@@ -403,3 +403,20 @@ fn chart_in_the_directory_of_another_chart_is_read_by_itself() {
     let clone = case("plan-harmless-nested-chart/before");
     clone.write("apps/values.yaml", "applications: [notes]").run("plan").expect(3, &["Unknown: ", "--rendered"]);
 }
+
+#[test]
+fn class_in_helm_values_counts_like_that_of_a_plain_service() {
+    let clone = case("convert-class-in-values");
+    let class = "loadBalancerClass: io.cilium/l2-announcer";
+    clone.run("convert .").expect(0, &[&format!("\n  {class}\n")]);
+
+    clone.write("plain.yaml", &crate::service("a", ""));
+    clone.run("convert .").expect(0, &["ingress.yaml:8: Service network/ingress", "the stack serves another class"]);
+
+    let source =
+        format!("source: {{chart: traefik, helm: {{values: 'service: {{{class}, loadBalancerIP: \"${{IP}}\"}}'}}}}");
+    clone.write("ingress.yaml", &crate::layouts::argo("Application", "edge", &source));
+    for input in [".", "pool.yaml plain.yaml ingress.yaml"] {
+        clone.run(&format!("convert {input}")).expect(0, &["Service default/edge", "the stack serves another class"]);
+    }
+}

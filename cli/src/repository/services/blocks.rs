@@ -166,7 +166,9 @@ fn block(map: &Value, path: &str) -> Option<Block> {
     let evidence = match type_of(map) {
         Some((path, "LoadBalancer")) => request.unwrap_or_else(|| path.to_owned()),
         Some(_) => return None,
-        None => request.or_else(|| Some(field("loadBalancerClass")?.0))?,
+        // The chart of a load balancer names its own class too, but not in a section about a Service.
+        None if request.is_none() && path.to_lowercase().contains(SERVICE) => field("loadBalancerClass")?.0,
+        None => request?,
     };
     let mut spec: Value = SPEC_FIELDS.iter().filter_map(|name| Some((*name, field(name)?.1.clone()))).collect();
     spec["type"] = "LoadBalancer".into();
