@@ -48,6 +48,8 @@ mod names;
 mod node_addresses;
 #[path = "commands/plan.rs"]
 mod plan;
+#[path = "commands/properties.rs"]
+mod properties;
 #[path = "commands/recipes.rs"]
 mod recipes;
 #[path = "commands/render.rs"]
