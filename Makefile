@@ -209,7 +209,7 @@ kustomize: ## Test `plan` with the real kustomize and Helm: the recorded cases, 
 	  --include-ignored advice:: cases:: commits:: confinement:: works_with_helm mutation:: render:: unread::overlay --skip ::long_
 
 kustomize-all: ## Test `plan` on every mutation of the recorded cases
-	@programs=$(LAB_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(FILTERED_TESTS) --test commands -- \
+	@programs=$(INSTALLER_PROGRAMS); LBSTACK_TEST_PROGRAMS=$$programs $(FILTERED_TESTS) --test commands -- \
 	  --ignored --nocapture mutation::long_
 
 manifests: ## Build every kustomization and check its output

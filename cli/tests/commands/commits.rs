@@ -46,6 +46,7 @@ const CASES: &[(&str, Expected)] = &[
     ("argo-exclude-service", NotSafe),
     ("argo-helm-parameters", Safe),
     ("argo-source-override", NotSafe),
+    ("chart-port-removed", NotSafe),
     ("flux-json-manifest", Prints("plan", 3, &["Unknown: ", "apps/web.json:1", "may prune it"])),
     ("flux-monorepo", Built("move web/live-shop 192.0.2.244")),
     ("flux-patch-before-replacements", Built(MOVES)),

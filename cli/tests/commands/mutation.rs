@@ -1,7 +1,7 @@
 //! Changes or deletes each file and field of the repositories in `tests/commits`, one at a time. `plan` must not call a
-//! mutation safe if, by the [`oracle`], it takes an address, an announcement or all pods of a load balancer away.
+//! mutation safe if, by the [`oracle`], it takes an address, an announcement, a port or all pods of a load balancer away.
 //!
-//! These tests need the real kustomize, so `make kustomize` and `make kustomize-all` run them.
+//! These tests need the real kustomize and Helm, so `make kustomize` and `make kustomize-all` run them.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -18,7 +18,7 @@ mod oracle;
 /// The text of each file of a repository, by path.
 type Files = BTreeMap<String, String>;
 
-/// The repositories that the oracle cannot build: their Services or pools come from a chart, a controller or an
+/// The repositories that the oracle cannot build: their Services or pools come from a remote chart, a controller or an
 /// encrypted Secret, they have no Service, or Flux refuses them.
 const NOT_BUILT: [&str; 6] =
     ["argo-helm-parameters", "flux-variable-dash", "gateway-", "helm-", "sops-", "validate-password-space"];
@@ -98,6 +98,13 @@ fn mutations(files: &Files) -> Vec<Mutation> {
             all.push(Mutation { description: format!("{file}{description}"), file: file.clone(), text });
         };
         add(" deleted", None);
+        if file.contains("/templates/") {
+            for line in text.lines() {
+                add(&format!(": `{line}` deleted"), Some(text.replacen(line, "", 1)));
+                add(&format!(": `{line}` changed"), Some(text.replacen(line, &format!("{line}1"), 1)));
+            }
+            continue;
+        }
         if !oracle::is_yaml(file) {
             add(" changed", Some(other_text(text)));
             continue;
@@ -116,7 +123,7 @@ fn cases() -> Vec<String> {
     names
 }
 
-/// Plans every `step`th mutation that loses something, with and without kustomize.
+/// Plans every `step`th mutation that loses something, with and without kustomize, and with `--render`.
 fn check(step: usize, offset: usize) {
     let programs = programs().expect("set LBSTACK_TEST_PROGRAMS to a directory with kubectl");
     let mut oracle = Oracle::new(&programs);
@@ -139,12 +146,16 @@ fn check(step: usize, offset: usize) {
                 Some(text) => _ = checkout.write(&file, text),
                 None => fs::remove_file(checkout.0.path().join(&file)).unwrap(),
             }
-            for (path, how) in [(programs.as_path(), "with"), (checkout.0.path(), "without")] {
-                let run = lbstack_with(path, checkout.0.path(), "plan");
-                if ![1, 3].contains(&run.code) {
+            let plans = [
+                (programs.as_path(), "plan", "with"),
+                (programs.as_path(), "plan --render", "with"),
+                (checkout.0.path(), "plan", "without"),
+            ];
+            for (path, command, how) in plans {
+                let code = lbstack_with(path, checkout.0.path(), command).code;
+                if ![1, 3].contains(&code) {
                     wrong.push(format!(
-                        "{case}: {description}: {loss}, but {how} kustomize plan exits with {}",
-                        run.code
+                        "{case}: {description}: {loss}, but {how} kustomize `{command}` exits with {code}"
                     ));
                 }
             }

@@ -1,6 +1,6 @@
 //! Decides whether a commit takes an address away, without any code of the command line.
 //!
-//! It builds everything on both sides with the real kustomize, has bash expand Flux's variables, and gives the objects to
+//! It builds everything on both sides with the real kustomize and Helm, has bash expand Flux's variables, and gives the objects to
 //! the operator's simulation. It knows only the features of Flux and Argo CD that the fixtures use.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,12 +49,19 @@ impl Oracle {
         let mut has = held(&simulation.apply(change));
         let stopped = &with_pods(&first) - &with_pods(&second);
         has.retain(|(service, _, place)| (has_speakers && !stopped.contains(service)) || place == STATUS);
-        had.difference(&has).next().map(|(service, address, place)| format!("{service} loses {address} from {place}"))
+        if let Some((service, address, place)) = had.difference(&has).next() {
+            return Some(format!("{service} loses {address} from {place}"));
+        }
+
+        let closed = &open_ports(&first) - &open_ports(&second);
+        let mut closed = closed.iter().filter(|(service, _)| had.iter().any(|(holder, ..)| holder == service));
+        closed.next().map(|(service, port)| format!("{service} loses {port}"))
     }
 
     /// Applies the root, and then each unit that it has. A unit that fails keeps what it applied before.
     fn reconcile(&mut self, files: &Files, former: &Cluster) -> Cluster {
-        let is_nested = files.keys().any(|file| file.starts_with("cluster/")) || former.len() > 1;
+        let is_nested = files.keys().any(|file| file.starts_with("cluster/"))
+            || ["Kustomization", "Application"].iter().any(|kind| of_kind(former, kind).next().is_some());
         let root = json!({"spec": {"path": if is_nested { "cluster" } else { "." }}});
         let kept = |name: &str| former.get(name).cloned().unwrap_or_default();
         let objects = self.flux(files, &root, &[]).unwrap_or_else(|| kept(ROOT));
@@ -63,6 +70,7 @@ impl Oracle {
             let built = match text(&unit["kind"]) {
                 "Kustomization" => self.flux(files, unit, &objects),
                 "Application" => self.argo(files, unit),
+                "HelmRelease" => self.helm(files, unit),
                 _ => continue,
             };
             cluster.insert(name(unit).to_owned(), built.unwrap_or_else(|| kept(name(unit))));
@@ -74,7 +82,7 @@ impl Oracle {
         let spec = &unit["spec"];
         let ignored: Vec<_> = files.get(".sourceignore").into_iter().flat_map(|text| text.lines()).collect();
         let mut files = files.clone();
-        files.retain(|file, _| !ignored.contains(&file.as_str()));
+        files.retain(|file, _| !ignored.contains(&file.as_str()) && !file.starts_with("chart/"));
         let directory = text(&spec["path"]).trim_start_matches("./");
         let mut kustomization = kustomization(&files, directory)?;
         extend(&mut kustomization, spec);
@@ -103,6 +111,22 @@ impl Oracle {
         let objects = parse(&self.kustomize(files, directory, &kustomization)?)?;
         // Argo CD refuses to prune everything unless `allowEmpty` is set.
         admit(objects, text(&unit["spec"]["destination"]["namespace"])).filter(|objects| !objects.is_empty())
+    }
+
+    /// Renders a chart of the repository.
+    fn helm(&self, files: &Files, release: &Value) -> Option<Vec<Value>> {
+        let scratch = Checkout(TempDir::new().unwrap());
+        files.iter().for_each(|(file, text)| _ = scratch.write(file, text));
+        scratch.write("values.json", &release["spec"]["values"].to_string());
+
+        let chart = scratch.0.path().join(release["spec"]["chart"]["spec"]["chart"].as_str()?);
+        let mut command = Command::new(self.kubectl.with_file_name("helm"));
+        command.args(["template", "--values=values.json", name(release)]).arg(chart);
+        let output = command.env_clear().current_dir(&scratch.0).output().unwrap();
+        if !output.status.success() {
+            return None;
+        }
+        admit(parse(&String::from_utf8(output.stdout).unwrap())?, text(&release["metadata"]["namespace"]))
     }
 
     fn kustomize(&mut self, mut files: Files, directory: &str, kustomization: &Value) -> Option<String> {
@@ -179,7 +203,10 @@ fn admit(mut objects: Vec<Value>, namespace: &str) -> Option<Vec<Value>> {
     for object in &mut objects {
         let is_served = !text(&object["apiVersion"]).ends_with('x') && !text(&object["kind"]).ends_with('x');
         let has_ports = items(&object["spec"]["ports"]).any(|port| port["port"].is_number());
-        if !is_served || !object["apiVersion"].is_string() || (object["kind"] == "Service" && !has_ports) {
+        let has_name = object["metadata"]["name"].is_string();
+        let is_service = has_ports && serde_json::from_value::<ServiceView>(object.clone()).is_ok();
+        if !is_served || !has_name || !object["apiVersion"].is_string() || (object["kind"] == "Service" && !is_service)
+        {
             return None;
         }
         if object["metadata"]["namespace"].is_null() {
@@ -209,14 +236,36 @@ fn commit(cluster: &Cluster, former: &Cluster) -> Commit {
 
 /// The Services that select the pods of a Deployment. A Service without endpoints is not announced.
 fn with_pods(cluster: &Cluster) -> BTreeSet<ServiceKey> {
-    let has_pods = |service: &&Value| {
-        let Some(selector) = service["spec"]["selector"].as_object().filter(|it| !it.is_empty()) else { return false };
-        let nearby =
-            of_kind(cluster, "Deployment").filter(|it| it["metadata"]["namespace"] == service["metadata"]["namespace"]);
-        let mut pods = nearby.filter(|it| it["spec"]["replicas"] != 0).map(|it| &it["spec"]["template"]["metadata"]);
-        pods.any(|pod| selector.iter().all(|(key, value)| pod["labels"][key] == *value))
-    };
-    of_kind(cluster, "Service").filter(has_pods).map(|it| facts(it).key).collect()
+    of_kind(cluster, "Service")
+        .filter(|service| !pods_of(cluster, service).is_empty())
+        .map(|it| facts(it).key)
+        .collect()
+}
+
+fn pods_of<'a>(cluster: &'a Cluster, service: &Value) -> Vec<&'a Value> {
+    let Some(selector) = service["spec"]["selector"].as_object().filter(|it| !it.is_empty()) else { return Vec::new() };
+    let nearby =
+        of_kind(cluster, "Deployment").filter(|it| it["metadata"]["namespace"] == service["metadata"]["namespace"]);
+    let pods = nearby.filter(|it| it["spec"]["replicas"] != 0).map(|it| &it["spec"]["template"]);
+    pods.filter(|pod| selector.iter().all(|(key, value)| pod["metadata"]["labels"][key] == *value)).collect()
+}
+
+/// Each port of each Service, and its target if a container declares that.
+fn open_ports(cluster: &Cluster) -> BTreeSet<(ServiceKey, String)> {
+    let mut open = BTreeSet::new();
+    for service in of_kind(cluster, "Service") {
+        let containers = pods_of(cluster, service).into_iter().flat_map(|pod| items(&pod["spec"]["containers"]));
+        let declared = Vec::from_iter(containers.flat_map(|container| items(&container["ports"])));
+        for port in items(&service["spec"]["ports"]) {
+            let name = format!("port {}/{}", port["port"], if port["protocol"] == "UDP" { "UDP" } else { "TCP" });
+            let target = if port["targetPort"].is_null() { &port["port"] } else { &port["targetPort"] };
+            if declared.iter().any(|own| own["name"] == *target || own["containerPort"] == *target) {
+                open.insert((facts(service).key, format!("the target of {name}")));
+            }
+            open.insert((facts(service).key, name));
+        }
+    }
+    open
 }
 
 fn facts(service: &Value) -> ServiceFacts {
