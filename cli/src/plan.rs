@@ -123,3 +123,6 @@ fn load_world(options: &Options, changes: &[ClusterChange]) -> anyhow::Result<Op
         .map(Some)
         .map_err(|error| anyhow::anyhow!("{error:#}; to plan without the cluster, pass --offline or --services FILE"))
 }
+
+#[cfg(test)]
+mod tests;

@@ -6,6 +6,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 
+#[cfg(feature = "testing")]
+pub use self::document::INSPECTIONS;
 pub use self::document::{Document, Error, Place};
 pub(crate) use self::load::{is_dotted_as_number, plain};
 

@@ -9,6 +9,12 @@ use serde_json::Value;
 
 use super::field::{self, Step};
 
+#[cfg(feature = "testing")]
+thread_local! {
+    /// How often this thread has read the type or the name of an object. A search does that without allocating.
+    pub static INSPECTIONS: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
+}
+
 /// A line of a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Place {
@@ -111,9 +117,15 @@ impl Document {
         Self { lines: Lines::at(place.line), ..Self::new(&place.file, value) }
     }
 
+    fn header(&self, key: &str) -> &Value {
+        #[cfg(feature = "testing")]
+        INSPECTIONS.set(INSPECTIONS.get() + 1);
+        &self.value[key]
+    }
+
     /// Group and version; empty if absent, like the kind and the name.
     pub fn api_version(&self) -> &str {
-        self.value["apiVersion"].as_str().unwrap_or_default()
+        self.header("apiVersion").as_str().unwrap_or_default()
     }
 
     /// The API group; empty for the core group.
@@ -123,17 +135,17 @@ impl Document {
 
     /// The kind.
     pub fn kind(&self) -> &str {
-        self.value["kind"].as_str().unwrap_or_default()
+        self.header("kind").as_str().unwrap_or_default()
     }
 
     /// The name.
     pub fn name(&self) -> &str {
-        self.value["metadata"]["name"].as_str().unwrap_or_default()
+        self.header("metadata")["name"].as_str().unwrap_or_default()
     }
 
     /// The namespace, if the object names one.
     pub fn namespace(&self) -> Option<&str> {
-        self.value["metadata"]["namespace"].as_str().filter(|name| !name.is_empty())
+        self.header("metadata")["namespace"].as_str().filter(|name| !name.is_empty())
     }
 
     /// The directory of its file.
