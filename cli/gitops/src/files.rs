@@ -6,6 +6,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use crate::ignore::{self, Rule};
 use crate::tree::{Tree, name_of};
 use crate::yaml::{self, Document, Error, Place};
 use crate::{Problem, is_kustomization};
@@ -21,6 +22,14 @@ pub struct Cache {
     parsed: RefCell<HashMap<(PathBuf, u64), Parsed>>,
     /// By the hash of its input.
     pub(crate) built: RefCell<HashMap<u64, Built>>,
+    /// By their text.
+    rules: RefCell<HashMap<String, Rc<[Rule]>>>,
+}
+
+impl Cache {
+    pub(crate) fn rules(&self, text: &str) -> Rc<[Rule]> {
+        Rc::clone(self.rules.borrow_mut().entry(text.to_owned()).or_insert_with(|| ignore::rules(text)))
+    }
 }
 
 /// The parsed files of one version.
@@ -29,6 +38,7 @@ pub struct Files<'a> {
     pub(crate) cache: &'a Cache,
     parsed: RefCell<HashMap<PathBuf, Parsed>>,
     used: RefCell<HashSet<PathBuf>>,
+    ignore_rules: RefCell<HashMap<PathBuf, Rc<[Rule]>>>,
 }
 
 pub(crate) fn hash(value: impl Hash) -> u64 {
@@ -38,7 +48,7 @@ pub(crate) fn hash(value: impl Hash) -> u64 {
 impl<'a> Files<'a> {
     /// Files are parsed when they are first needed.
     pub fn new(tree: &'a Tree<'a>, cache: &'a Cache) -> Self {
-        Self { tree, cache, parsed: RefCell::default(), used: RefCell::default() }
+        Self { tree, cache, parsed: RefCell::default(), used: RefCell::default(), ignore_rules: RefCell::default() }
     }
 
     /// Whether the content of a file went into the objects, so that comparing the objects covers an edit of it.
@@ -74,6 +84,12 @@ impl<'a> Files<'a> {
     pub fn peek(&self, path: &Path) -> String {
         let bytes = self.tree.read(path).unwrap_or_default();
         yaml::decode("", bytes.clone()).unwrap_or_else(|_| bytes.escape_ascii().to_string().replace("\\n", "\n"))
+    }
+
+    /// The rules of a directory's own `.sourceignore`.
+    pub(crate) fn ignore_rules(&self, directory: &Path) -> Rc<[Rule]> {
+        let read = || self.cache.rules(&self.peek(&directory.join(".sourceignore")));
+        Rc::clone(self.ignore_rules.borrow_mut().entry(directory.to_owned()).or_insert_with(read))
     }
 
     /// The text of a file; `None` if it does not exist.

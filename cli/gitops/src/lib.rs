@@ -31,6 +31,7 @@ pub mod diff;
 pub mod files;
 mod glob;
 pub mod helm;
+mod ignore;
 mod index;
 mod object;
 pub mod snapshot;

@@ -101,7 +101,7 @@ pub struct Document {
     /// Keys that a map has twice, with the line of the repetition. The last value counts.
     pub duplicate_keys: Vec<(String, usize)>,
     pub(super) file: Arc<str>,
-    pub(super) lines: Lines,
+    pub(super) lines: Arc<Lines>,
     /// For a generated ConfigMap, the file from which each key was made.
     pub key_files: Vec<(String, String)>,
 }
@@ -109,12 +109,12 @@ pub struct Document {
 impl Document {
     /// An object that has no lines, such as one from a cluster. `file` names its source.
     pub fn new(file: &str, value: Value) -> Self {
-        Self { value, duplicate_keys: Vec::new(), file: file.into(), lines: Lines::default(), key_files: Vec::new() }
+        Self { value, duplicate_keys: Vec::new(), file: file.into(), lines: Arc::default(), key_files: Vec::new() }
     }
 
     /// An object that was derived from one line.
     pub fn at(place: &Place, value: Value) -> Self {
-        Self { lines: Lines::at(place.line), ..Self::new(&place.file, value) }
+        Self { lines: Lines::at(place.line).into(), ..Self::new(&place.file, value) }
     }
 
     fn header(&self, key: &str) -> &Value {
@@ -193,14 +193,14 @@ impl Document {
 
     /// The same place with another value: what a tool has made of this object.
     pub fn with_value(&self, value: Value) -> Self {
-        Self { lines: self.lines.clone(), ..Self::new(&self.file, value) }
+        Self { lines: Arc::clone(&self.lines), ..Self::new(&self.file, value) }
     }
 
     /// The value at `path` as a document of its own, with its lines.
     pub fn part(&self, path: &str) -> Option<Self> {
         let (steps, value) = field::follow(&self.value, path);
         let value = value.filter(|value| !value.is_null())?.clone();
-        Some(Self { lines: self.lines.follow(steps).clone(), ..Self::new(&self.file, value) })
+        Some(Self { lines: self.lines.follow(steps).clone().into(), ..Self::new(&self.file, value) })
     }
 
     /// The line on which the string at `keys` begins.

@@ -108,7 +108,7 @@ impl<'text> Loader<'_, 'text> {
         let duplicate_keys = mem::take(&mut self.duplicate_keys);
         if !value.is_null() {
             let file = Arc::clone(&self.start.file);
-            (self.emit)(Document { value, duplicate_keys, file, lines, key_files: Vec::new() });
+            (self.emit)(Document { value, duplicate_keys, file, lines: lines.into(), key_files: Vec::new() });
         }
     }
 
