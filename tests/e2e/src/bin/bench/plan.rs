@@ -20,21 +20,18 @@ const APPLICATIONS: u32 = 400;
 pub(crate) fn run(binary: &str) -> Result<()> {
     let binary = fs::canonicalize(binary).with_context(|| format!("find {binary}"))?;
     let mut report = Report::begin("plan");
-    let mut measure = |series: &str, repository: &Repository, arguments: &str, expected: &str| {
-        (0..ROUNDS).try_for_each(|_| repository.plan(&binary, arguments, expected).map(|it| report.sample(series, it)))
+    let mut measure = |series: &str, run: &dyn Fn() -> Result<f64>| {
+        (0..ROUNDS).try_for_each(|_| run().map(|seconds| report.sample(series, seconds)))
     };
-    let repository = Repository::new()?;
-    (0..APPLICATIONS).try_for_each(|number| repository.add_application(number, "1.0.0"))?;
-    repository.write(
-        "clusters/home/cluster.yaml",
-        &(flux_kustomization("lb", "lb") + &flux_kustomization("apps", "units")),
-    )?;
-    repository.commit("lb/stack.yaml", &stack(FIRST))?;
-    repository.add_application(1, "1.0.1")?;
-    repository.commit("lb/stack.yaml", &stack(FIRST))?;
-    measure("plan_bump_s", &repository, "--offline", "Safe: ")?;
+
+    let repository = Repository::with_image_bump(APPLICATIONS * 10)?;
+    measure("plan_bump_20k_s", &|| repository.plan(&binary, "--offline", "Safe: "))?;
+
+    let repository = Repository::with_image_bump(APPLICATIONS)?;
+    measure("plan_bump_s", &|| repository.plan(&binary, "--offline", "Safe: "))?;
     repository.commit("lb/stack.yaml", &stack(FIRST + 10))?;
-    measure("plan_shrink_s", &repository, "--offline", "Disruptive: ")?;
+    measure("plan_shrink_s", &|| repository.plan(&binary, "--offline", "Disruptive: "))?;
+    measure("kustomize_build_s", &|| repository.kustomize(APPLICATIONS))?;
 
     for (size, series) in [(10_000, "plan_10k_s"), (100_000, "plan_100k_s")] {
         let repository = Repository::new()?;
@@ -43,7 +40,7 @@ pub(crate) fn run(binary: &str) -> Result<()> {
         (0..size).try_for_each(|number| write_service(&mut services, number))?;
         repository.write("services.yaml", &(services + "kind: List\n"))?;
         let expected = format!("{} Services move, {} Services keep", size / 10, size - size / 10);
-        measure(series, &repository, "--services services.yaml", &expected)?;
+        measure(series, &|| repository.plan(&binary, "--services services.yaml", &expected))?;
     }
     fs::remove_dir_all(repository.0)?;
     Ok(report.save(&[])?)
@@ -59,7 +56,32 @@ impl Repository {
         _ = fs::remove_dir_all(&repository.0);
         fs::create_dir_all(&repository.0)?;
         repository.git("init --quiet")?;
+        // Git would pack a large repository in the background, during the measurement.
+        repository.git("config gc.auto 0")?;
         Ok(repository)
+    }
+
+    /// A Flux repository whose last commit changes the image of one application.
+    fn with_image_bump(applications: u32) -> Result<Self> {
+        let repository = Self::new()?;
+        (0..applications).try_for_each(|number| repository.add_application(number, "1.0.0"))?;
+        repository.write(
+            "clusters/home/cluster.yaml",
+            &(flux_kustomization("lb", "lb") + &flux_kustomization("apps", "units")),
+        )?;
+        repository.commit("lb/stack.yaml", &stack(FIRST))?;
+        repository.add_application(1, "1.0.1")?;
+        repository.commit("lb/stack.yaml", &stack(FIRST))?;
+        Ok(repository)
+    }
+
+    /// The seconds that one call of kustomize takes to build one version of all applications.
+    fn kustomize(&self, applications: u32) -> Result<f64> {
+        let directories = Vec::from_iter((0..applications).map(|number| format!("app-{number}")));
+        self.write("apps/kustomization.yaml", &format!("resources: [{}]", directories.join(", ")))?;
+        let began = Instant::now();
+        command::output(Command::new("kubectl").args(["kustomize", "apps"]).current_dir(&self.0))?;
+        Ok(began.elapsed().as_secs_f64())
     }
 
     fn git(&self, line: &str) -> Result<()> {

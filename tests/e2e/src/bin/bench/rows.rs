@@ -53,7 +53,7 @@ pub(crate) const SUMMARY: [(Repeated, Repeated); 9] = [
     (("an operator's memory (RSS) with 10,000 Services", "operator_10k_mib"), ("with 1,000", "operator_1k_mib")),
     (
         ("`plan` for an image bump in a repository of 2,000 files", "plan_bump_s"),
-        ("for a pool that shrinks", "plan_shrink_s"),
+        ("kustomize, for one version", "kustomize_build_s"),
     ),
 ];
 
@@ -208,8 +208,10 @@ const RESOURCES: &[Row] = &[
 ];
 
 const PLAN: &[Row] = &[
-    ("a Flux repository of 2,000 files: an image bump", "plan_bump_s", &[Median(2.0)]),
+    ("a Flux repository of 2,000 files: an image bump", "plan_bump_s", &[Median(1.0)]),
     ("the same repository: a pool shrinks", "plan_shrink_s", &[Median(2.0)]),
+    ("reference: one `kubectl kustomize` of that repository's applications", "kustomize_build_s", &[]),
+    ("an image bump in 20,000 files, compared with 2,000", "plan_bump_20k_s/plan_bump_s", &[Median(12.0)]),
     ("a tenth of 10,000 Services is renumbered, read with `--services`", "plan_10k_s", &[Median(2.0)]),
     ("the same with 100,000 Services, compared with 10,000", "plan_100k_s/plan_10k_s", &[Median(12.0)]),
 ];
