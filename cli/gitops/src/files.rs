@@ -6,6 +6,8 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use git2::{ObjectType, Oid};
+
 use crate::ignore::{self, Rule};
 use crate::tree::{Tree, name_of};
 use crate::yaml::{self, Document, Error, Place};
@@ -18,8 +20,8 @@ type Parsed = Rc<Result<Vec<Document>, Error>>;
 /// The work that the versions of a repository share.
 #[derive(Default)]
 pub struct Cache {
-    /// By path and hash of the content.
-    parsed: RefCell<HashMap<(PathBuf, u64), Parsed>>,
+    /// By path and git ID.
+    parsed: RefCell<HashMap<(PathBuf, Oid), Parsed>>,
     /// By the hash of its input.
     pub(crate) built: RefCell<HashMap<u64, Built>>,
     /// By their text.
@@ -120,19 +122,29 @@ impl<'a> Files<'a> {
     }
 
     fn parsed(&self, path: &Path) -> Parsed {
-        let read = || match self.tree.read(path) {
-            Ok(bytes) => {
-                let mut cache = self.cache.parsed.borrow_mut();
-                let entry = cache.entry((path.to_owned(), hash(&bytes)));
-                Rc::clone(entry.or_insert_with(|| Rc::new(parse(&name_of(path), bytes))))
-            }
-            Err(error) => {
+        let read = || {
+            self.parse_once(path).unwrap_or_else(|error| {
                 let message = format!("{error:#}");
                 let cause = message.rsplit_once(": ").map_or(message.as_str(), |(_, cause)| cause);
                 Rc::new(Err(Error { is_over_limit: true, ..Error::new(Place::new(&name_of(path), 0), cause) }))
-            }
+            })
         };
         Rc::clone(self.parsed.borrow_mut().entry(path.to_owned()).or_insert_with(read))
+    }
+
+    /// Takes the result for another version if the file is the same there. Git knows that without reading the file.
+    fn parse_once(&self, path: &Path) -> anyhow::Result<Parsed> {
+        let mut cache = self.cache.parsed.borrow_mut();
+        let stored_id = self.tree.stored_id(path);
+        if let Some(id) = stored_id
+            && let Some(parsed) = cache.get(&(path.to_owned(), id))
+        {
+            return Ok(Rc::clone(parsed));
+        }
+
+        let bytes = self.tree.read(path)?;
+        let id = stored_id.map_or_else(|| Oid::hash_object(ObjectType::Blob, &bytes), Ok)?;
+        Ok(Rc::clone(cache.entry((path.to_owned(), id)).or_insert_with(|| Rc::new(parse(&name_of(path), bytes)))))
     }
 }
 

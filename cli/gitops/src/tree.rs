@@ -311,10 +311,15 @@ impl<'repo> Tree<'repo> {
                 Some(bytes) => Oid::hash_object(ObjectType::Blob, bytes).ok(),
                 None => Oid::hash_file(ObjectType::Blob, &path).ok(),
             };
-            let id = if let Some(Stored::File(id)) = self.find(&path) { Some(*id) } else { hash() };
+            let id = self.stored_id(&path).or_else(hash);
             Some((path.strip_prefix(&self.root).ok()?.to_owned(), id))
         };
         Ok(self.files(&self.root, |entry| !entry.ends_with(".git"))?.into_iter().filter_map(with_id).collect())
+    }
+
+    /// The ID of a file that git supplies.
+    pub(crate) fn stored_id(&self, path: &Path) -> Option<Oid> {
+        if let Stored::File(id) = self.find(path)? { Some(*id) } else { None }
     }
 
     /// The directory and commit of each submodule.
@@ -351,7 +356,11 @@ impl<'repo> Tree<'repo> {
 
     /// What git has at `path`, following links.
     fn find(&self, path: &Path) -> Option<&Stored> {
-        if self.stored.is_empty() { None } else { self.follow(path).1 }
+        match self.stored.get(path) {
+            _ if self.stored.is_empty() => None,
+            None | Some(Stored::Link(_)) => self.follow(path).1,
+            found => found,
+        }
     }
 
     /// The path to which git's links lead from `path`, and what git has there.

@@ -196,9 +196,14 @@ fn directory_of(tree: &Tree<'_>, source: &Document, parent: Option<&Applier>) ->
         let is_inherited = parent.is_some_and(|parent| origin(&parent.source.value) == origin(fields));
         return (is_inherited || fields["sourceRef"]["name"] == OWN_SOURCE).then(|| tree.root.clone());
     }
-    let file = absolute(Path::new(&*source.place().file));
-    let mut roots: Vec<_> = file.ancestors().skip(1).filter(|root| root.starts_with(&tree.root)).collect();
-    roots.push(&tree.root);
-    let mut directories = roots.into_iter().rev().map(|root| normalize(&root.join(path)));
-    directories.find(|directory| directory.starts_with(&tree.root) && tree.is_dir(directory))
+
+    let below = |root: &Path| {
+        Some(normalize(&root.join(path)))
+            .filter(|directory| directory.starts_with(&tree.root) && tree.is_dir(directory))
+    };
+    below(&tree.root).or_else(|| {
+        let file = absolute(Path::new(&*source.place().file));
+        let roots: Vec<_> = file.ancestors().skip(1).filter(|root| root.starts_with(&tree.root)).collect();
+        roots.into_iter().rev().find_map(below)
+    })
 }

@@ -4,15 +4,14 @@
 
 use std::collections::BTreeSet;
 
+use gitops::diff;
 use gitops::yaml::Document;
-use gitops::{Object, diff};
 use serde_json::json;
 
 use super::values::is_controller_switch;
 use crate::repository::desired::Desired;
 use crate::repository::kinds::is_gateway;
 use crate::repository::services::inferred::chart_of;
-use crate::repository::values::all_values;
 
 /// Parts of the names of classes and controllers that name no product.
 const COMMON_WORDS: &str =
@@ -33,16 +32,15 @@ pub(super) fn words<'a>(version: &'a Desired, object: &'a Document) -> Vec<&'a s
 }
 
 /// Whether a chart or remote source has one of the `words` in its names, or turns an ingress controller on.
-pub(super) fn is_controller(version: &Desired, source: &Object, words: &BTreeSet<&str>) -> bool {
+pub(super) fn is_controller(version: &Desired, position: usize, words: &BTreeSet<&str>) -> bool {
+    let source = &version.entries[position];
     let (document, spec) = (&source.document, &source.document.value["spec"]);
     let chart = chart_of(document, &version.entries);
     let names = json!([document.name(), document.namespace(), chart, spec["url"], spec["repoURL"]]).to_string();
     // The chart `kong` has the controller `konghq.com`.
     let is_named = |word: &&str| names.contains(word) || distinctive(chart).any(|own| word.starts_with(own));
     let has_switch = || {
-        let values =
-            all_values(source, |kind, name| Some(&version.entries.find(kind, name, document.namespace())?.document));
-        diff::fields(&values.merged, &json!({}))
+        diff::fields(&version.values_at(position), &json!({}))
             .iter()
             .any(|it| it.values[0] == Some(&json!(true)) && is_controller_switch(&it.field))
     };

@@ -2,6 +2,8 @@
 //!
 //! Neither the live Services nor a rendered chart show their effect, so the role of an object does not matter.
 
+use std::borrow::Cow;
+
 use gitops::yaml::Document;
 use gitops::yaml::field::items;
 use gitops::{LeftOut, Object, helm};
@@ -11,7 +13,6 @@ use super::outcome::{Assessment, Fix, Line};
 use crate::repository::desired::Desired;
 use crate::repository::kinds::is_any_release;
 use crate::repository::services::inferred::chart_of;
-use crate::repository::values::all_values;
 
 mod cilium;
 
@@ -61,19 +62,17 @@ struct Part<'a> {
     /// Empty unless it is a release.
     chart: &'a str,
     /// The merged values of a release, or the content of the file.
-    values: Value,
+    values: Cow<'a, Value>,
 }
 
 impl<'a> Part<'a> {
     fn all_of(version: &'a Desired) -> Vec<Self> {
         let mut parts = Vec::new();
-        for object @ Object { document, left_out, .. } in version.entries.iter() {
-            let mut part = Self { document, chart: "", values: Value::Null };
+        for (position, Object { document, left_out, .. }) in version.entries.iter().enumerate() {
+            let mut part = Self { document, chart: "", values: Cow::default() };
             if is_any_release(document) {
-                let source =
-                    |kind: &str, name: &str| Some(&version.entries.find(kind, name, document.namespace())?.document);
                 part.chart = chart_of(document, &version.entries);
-                part.values = all_values(object, source).merged;
+                part.values = version.values_at(position);
             }
 
             let is_file = document.kind() == helm::RELEASE && part.chart.is_empty();
@@ -96,7 +95,7 @@ impl<'a> Part<'a> {
     /// The values that it gives to a chart, which may be a subchart. A file may hold the values of any chart.
     fn values_for(&self, chart: &str) -> &Value {
         let is_own = self.chart.ends_with(chart) || self.chart.is_empty();
-        self.values.get(chart).unwrap_or(if is_own { &self.values } else { &Value::Null })
+        self.values.get(chart).unwrap_or(if is_own { &*self.values } else { &Value::Null })
     }
 
     fn runs_proxy(&self) -> bool {

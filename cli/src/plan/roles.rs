@@ -154,7 +154,7 @@ fn mark_controllers(version: &Desired, roles: &mut [Role]) {
     for (index, entry) in sources {
         let role = &mut roles[index];
         let is_candidate = matches!(role, Role::Unread | Role::Application) && entry.left_out.is_none();
-        if is_candidate && controllers::is_controller(version, entry, &words) {
+        if is_candidate && controllers::is_controller(version, index, &words) {
             *role = Role::Controller;
         }
     }

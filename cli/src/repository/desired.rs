@@ -1,5 +1,6 @@
 //! The desired state that a set of manifests describes: the stack, the separate objects, their values and Services.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -20,7 +21,7 @@ use crate::repository::kinds::{
 use crate::repository::services::pods::LoadBalancers;
 use crate::repository::services::{Inventory, Service, inferred};
 use crate::repository::unread::Unread;
-use crate::repository::values::{Layer, stack_of};
+use crate::repository::values::{Layer, all_values, stack_of};
 
 mod check;
 mod secrets;
@@ -153,6 +154,17 @@ impl Desired {
             specs.flat_map(|spec| items(&spec["pools"]).chain([spec])).flat_map(|pool| items(&pool["addresses"]));
         let entries = texts.filter_map(Value::as_str).flat_map(|text| text.split(','));
         entries.filter_map(|text| crds::resolve::range(text).ok()).collect()
+    }
+
+    /// The merged values of the release at this position of `entries`.
+    pub(crate) fn values_at(&self, position: usize) -> Cow<'_, Value> {
+        if let Some(source) = self.sources.get(&position) {
+            return Cow::Borrowed(&source.values);
+        }
+        let release = &self.entries[position];
+        let find =
+            |kind: &str, name: &str| Some(&self.entries.find(kind, name, release.document.namespace())?.document);
+        Cow::Owned(all_values(release, find).merged)
     }
 
     pub(crate) fn operator_namespace(&self) -> &str {

@@ -54,6 +54,8 @@ pub(crate) struct ServiceSource {
     pub(crate) may_apply: bool,
     /// The paths of the values that describe its `LoadBalancer` Services.
     pub(crate) blocks: Vec<String>,
+    /// The merged values of a release.
+    pub(crate) values: Value,
 }
 
 impl Inventory {
@@ -96,7 +98,8 @@ impl Inventory {
         if entry.left_out.is_none() || (is_known && entry.opaque.is_some()) {
             self.unread.push(Unread { load_balancer, ..Unread::of(document, reason) });
         }
-        self.sources.insert(index, ServiceSource { owner, load_balancer, may_apply, blocks: paths });
+        self.sources
+            .insert(index, ServiceSource { owner, load_balancer, may_apply, blocks: paths, values: values.merged });
     }
 
     fn add_block(&mut self, entry: &Object, block: Block, (values, owner): (&Values, &Owner)) {
