@@ -1,11 +1,13 @@
 //! Finds the load balancers that stop serving a port or some of their clients.
 
+use gitops::Object;
+use gitops::substitute::has_variable;
 use gitops::yaml::field::{items, text};
+use gitops::yaml::is_template;
 use ipnet::IpNet;
 use operator_core::address::input::request::is_ours;
 
 use super::outcome::{Assessment, Fix, Line};
-use crate::output::list;
 use crate::repository::desired::Desired;
 use crate::repository::services::Service;
 use crate::repository::services::manifest::{Port, protocol};
@@ -41,8 +43,14 @@ pub(super) fn losses(old: &Desired, new: &Desired, class: &str) -> Vec<Line> {
             }
         }
         if admits_fewer_clients(&before.service, &after.service) {
-            let reason = format!("clients outside {} lose access", list(after.service.source_ranges()));
-            lines.push(line("spec.loadBalancerSourceRanges", Assessment::Harmful, reason));
+            // A range may come from a secret variable, so the plan prints none.
+            let field = "spec.loadBalancerSourceRanges";
+            let ranges = [before, after].map(|version| version.service.source_ranges().concat());
+            lines.push(line(
+                field,
+                loss_unless_unresolved(&ranges.concat()),
+                format!("{field}: some clients lose access"),
+            ));
         }
     }
     lines
@@ -54,7 +62,8 @@ fn loss_of(port: &Port<'_>, before: &LoadBalancer, after: &LoadBalancer) -> Opti
     else {
         // Without ports in the values, the chart's defaults apply. The rules assess that edit.
         let uses_defaults = is_inferred && after.service.ports().next().is_none();
-        return (!uses_defaults).then(|| (Assessment::Harmful, "is closed".to_owned()));
+        let numbers = String::from_iter(after.service.ports().map(|new| new.number)) + &port.number;
+        return (!uses_defaults).then(|| (loss_unless_unresolved(&numbers), "is closed".to_owned()));
     };
 
     let name = &kept.target;
@@ -72,6 +81,15 @@ fn loss_of(port: &Port<'_>, before: &LoadBalancer, after: &LoadBalancer) -> Opti
     }
 }
 
+/// A variable without a value, or a template, may stand for the value that seems to be lost.
+fn loss_unless_unresolved(compared: &str) -> Assessment {
+    if has_variable(compared) || is_template(compared) {
+        Assessment::Unverified(Fix::Review)
+    } else {
+        Assessment::Harmful
+    }
+}
+
 fn target(port: &Port<'_>, LoadBalancer { workloads, .. }: &LoadBalancer) -> Target {
     let is_name = port.target.parse::<u16>().is_err() && !port.target.contains('$');
     let field = if is_name { "name" } else { "containerPort" };
@@ -85,13 +103,17 @@ fn target(port: &Port<'_>, LoadBalancer { workloads, .. }: &LoadBalancer) -> Tar
         }
     }
 
-    let are_pods_known = !workloads.is_empty() && workloads.iter().all(|workload| workload.bases().next().is_none());
+    let is_exact = |workload: &Object| {
+        workload.bases().next().is_none()
+            && !workload.variables.iter().any(|variable| variable.field.contains(".ports["))
+    };
+    let are_pods_known = !workloads.is_empty() && workloads.iter().all(is_exact);
     if is_name && are_pods_known { Target::Missing } else { Target::Unproven }
 }
 
 fn admits_fewer_clients(old: &Service, new: &Service) -> bool {
     let admitted = new.source_ranges();
-    if admitted.is_empty() || admitted.iter().any(|range| range.ends_with("/0")) {
+    if admitted.iter().all(|range| range.ends_with("/0")) {
         return false;
     }
 

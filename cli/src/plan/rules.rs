@@ -154,6 +154,7 @@ const RULES: &[(Matcher, Assessment, &str)] = &[
     (on(FIELDS, &[Sync]).at("spec"), Harmless, "it configures Flux's controllers"),
 
     // Services, and the charts and controllers that make them
+    (on(&[Hidden], &[Service]).at(r"spec\.loadBalancerSourceRanges"), Unverified(Decrypt), CAUSE),
     (on(FIELDS, &[Service]).at(SERVICE_PROXY), Harmless, "it is no part of the request for an address"),
     (on(FIELDS, &[Controlled]).at(r"spec\.listeners\[[^\]]*\]\.(hostname|tls|allowedRoutes)"), Harmless, "it is no part of a Service"),
     (on(&[Field], &[Controlled]).at(r"spec\.listeners").when(keeps_ports), Harmless, "the Gateway keeps its ports"),

@@ -51,10 +51,13 @@ fn port_must_keep_a_target() {
 #[test]
 fn source_ranges_may_only_grow() {
     let with = |ranges| exposing(&format!("loadBalancerSourceRanges: [{ranges}]"));
-    for (wide, narrow) in
-        [("", "10.0.0.0/8"), ("10.0.0.0/8", "10.1.0.0/16"), ("10.1.0.0/16, 10.2.0.0/16", "10.2.0.0/16")]
-    {
-        plan_between(&with(wide), &with(narrow)).expect(3, &[&format!("clients outside {narrow} lose access")]);
+    for (wide, narrow) in [
+        ("", "10.0.0.0/8"),
+        ("0.0.0.0/0, '::/0'", "10.0.0.0/8, '::/0'"),
+        ("10.0.0.0/8", "10.1.0.0/16"),
+        ("10.1.0.0/16, 10.2.0.0/16", "10.2.0.0/16"),
+    ] {
+        plan_between(&with(wide), &with(narrow)).expect(3, &["some clients lose access", "Disruptive: "]).hides(narrow);
         plan_between(&with(narrow), &with(wide)).expect(0, &["Safe: "]);
     }
 }
@@ -92,4 +95,13 @@ fn stopping_the_service_proxy_or_starting_another_announcer_is_not_safe() {
         &manifest("cilium.io/v2alpha1", "CiliumL2AnnouncementPolicy", "lan", "spec: {loadBalancerIPs: true}"),
     )
     .expect(3, &["start to announce"]);
+}
+
+#[test]
+fn variable_without_a_value_proves_no_loss() {
+    let text = exposing("ports: [{port: 80}], loadBalancerSourceRanges: [10.0.0.0/8]");
+    plan_between(&text, &text.replace("10.0.0.0/8", "'${OFFICE}'")).expect(3, &["Unknown: "]);
+
+    let text = release("app", "values: {service: {type: LoadBalancer, ports: [{port: 80}, {port: 443}]}}");
+    plan_between(&text, &text.replace("443", "'${PORT}'")).expect(3, &["Unknown: "]);
 }

@@ -193,7 +193,7 @@ fn block(map: &Value, path: &str) -> Option<Block> {
 fn traffic(map: &Value) -> Value {
     let [ports, selector] = ["ports", "selector"].map(|name| field(map, name).map_or(&Value::Null, |(_, value)| value));
     let ports = items(ports).chain(ports.as_object().into_iter().flat_map(|ports| ports.values()));
-    let ports = Vec::from_iter(ports.filter(|port| port["port"].is_number() && port["enabled"] != false));
+    let ports = Vec::from_iter(ports.filter(|port| is_set(&port["port"]) && port["enabled"] != false));
 
     let is_literal = |value: &Value| value.as_str().is_some_and(|text| !is_template(text));
     json!({"ports": ports, "selector": selector.as_object().filter(|labels| labels.values().all(is_literal))})
