@@ -33,8 +33,12 @@ pub(super) fn assess(old: &Desired, new: &Desired) -> Vec<Line> {
     let [before, after] = [old, new].map(Part::all_of);
     let mut lines = cilium::broken_requirements(&before, &after);
 
-    lines.extend(surplus(&before, &after, Part::runs_proxy, STOPS_PROXY));
-    if !after.iter().any(Part::runs_proxy) {
+    // A file of values may be an unused copy, so it counts only if no applied object runs a proxy.
+    let is_applied_proxy = |part: &Part<'_>| !part.is_file() && part.runs_proxy();
+    if after.iter().any(is_applied_proxy) {
+        lines.extend(surplus(&before, &after, is_applied_proxy, STOPS_PROXY));
+    } else {
+        lines.extend(surplus(&before, &after, Part::runs_proxy, STOPS_PROXY));
         lines.extend(surplus(&after, &before, Part::disables_kube_proxy, STOPS_PROXY));
     }
 
@@ -48,12 +52,28 @@ pub(super) fn assess(old: &Desired, new: &Desired) -> Vec<Line> {
 
 /// A line for each part that has a property in one version, and lacks it in the `other` one or is absent there.
 fn surplus<'a>(parts: &[Part<'a>], other: &[Part<'a>], has: fn(&Part<'a>) -> bool, reason: &str) -> Vec<Line> {
-    let known = Vec::from_iter(other.iter().filter(|part| has(part)).map(|part| part.document.id()));
-    parts
-        .iter()
-        .filter(|part| has(part) && !known.contains(&part.document.id()))
-        .map(|part| part.line(reason))
-        .collect()
+    let [mut found, known] = [parts, other].map(|all| Vec::from_iter(all.iter().filter(|part| has(part))));
+
+    // A file has no identity, and may move. Unchanged files are paired first.
+    let mut edited = Vec::new();
+    for old in known {
+        let is_same = |part: &&Part<'_>| {
+            if old.is_file() {
+                part.is_file() && part.values == old.values
+            } else {
+                part.document.id() == old.document.id()
+            }
+        };
+        match found.iter().position(is_same) {
+            Some(position) => _ = found.remove(position),
+            None => edited.push(old),
+        }
+    }
+    let edited_files = edited.iter().filter(|part| part.is_file()).count();
+    if found.iter().filter(|part| part.is_file()).count() <= edited_files {
+        found.retain(|part| !part.is_file());
+    }
+    found.iter().map(|part| part.line(reason)).collect()
 }
 
 /// An applied object, or a file without a kind, such as the configuration of Talos or k3s.
@@ -75,18 +95,21 @@ impl<'a> Part<'a> {
                 part.values = version.values_at(position);
             }
 
-            let is_file = document.kind() == helm::RELEASE && part.chart.is_empty();
-            if left_out.is_none() || (is_file && *left_out == Some(LeftOut::Unused)) {
+            if left_out.is_none() || (part.is_file() && *left_out == Some(LeftOut::Unused)) {
                 parts.push(part);
             }
         }
         parts
     }
 
+    fn is_file(&self) -> bool {
+        self.document.kind() == helm::RELEASE && self.chart.is_empty()
+    }
+
     fn line(&self, reason: &str) -> Line {
         Line {
             place: self.document.place(),
-            object: self.document.qualified_title(),
+            object: if self.is_file() { "file".to_owned() } else { self.document.qualified_title() },
             reason: reason.to_owned(),
             assessment: Assessment::Unverified(Fix::Review),
         }

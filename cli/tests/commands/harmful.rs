@@ -105,3 +105,11 @@ fn variable_without_a_value_proves_no_loss() {
     let text = release("app", "values: {service: {type: LoadBalancer, ports: [{port: 80}, {port: 443}]}}");
     plan_between(&text, &text.replace("443", "'${PORT}'")).expect(3, &["Unknown: "]);
 }
+
+#[test]
+fn each_file_of_a_node_counts_by_itself() {
+    let text = "disable: [servicelb]";
+    let clone = with_stack(&[("k3s/a.yaml", text), ("k3s/b.yaml", text)]);
+    clone.write("k3s/b.yaml", "").run("plan").expect(3, &["may take over"]);
+    clone.write("nodes/b.yaml", text).run("plan").expect(0, &["Safe: "]);
+}
