@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::Instant;
 
 use crds::names::{LOAD_BALANCER_CLASS, annotation};
+use gitops::substitute::has_variable;
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::ServiceFacts;
 use operator_core::address::input::request;
@@ -117,6 +118,11 @@ pub(super) fn adapt(load_balancers: &[LoadBalancer], objects: &[Object], draft: 
         }
         warn_of_missing_pools(service, draft);
         warn_of_api_server(service);
+    }
+    for found in load_balancers.iter().filter(|found| has_variable(found.class()) && found.class() != draft.class()) {
+        found.object.spec().get("loadBalancerClass").warn(
+            "the class is a variable; if lbstack is to serve this Service, give the stack that loadBalancerClass",
+        );
     }
     objects.iter().filter(|object| !object.is("", "Service")).for_each(|object| nested_requests(&object.root()));
 }

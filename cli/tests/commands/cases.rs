@@ -420,3 +420,14 @@ fn class_in_helm_values_counts_like_that_of_a_plain_service() {
         clone.run(&format!("convert {input}")).expect(0, &["Service default/edge", "the stack serves another class"]);
     }
 }
+
+#[test]
+fn convert_counts_a_gateway_without_a_request_and_names_a_class_in_a_variable() {
+    let clone = case("convert-class-in-values");
+    clone.write("gateway.yaml", &crate::rules::manifest("gateway.networking.k8s.io/v1", "Gateway", "edge", "spec: {}"));
+    clone.run("convert .").expect(0, &["the stack serves another class"]);
+    clone
+        .edit("ingress.yaml", "io.cilium/l2-announcer", "'${CLASS}'")
+        .run("convert .")
+        .expect(0, &["the class is a variable"]);
+}

@@ -33,6 +33,17 @@ pub(super) struct Block {
 }
 
 impl Block {
+    /// The Service of a Gateway that requests nothing.
+    pub(super) fn of_listeners(listeners: &Value) -> Self {
+        Self {
+            path: String::new(),
+            evidence: "spec.listeners".to_owned(),
+            has_type: false,
+            manifest: json!({"spec": {"type": "LoadBalancer"}}),
+            traffic: json!({"ports": listeners}),
+        }
+    }
+
     fn addresses(&self) -> Vec<IpAddr> {
         facts_of(&self.manifest).map(|facts| manifest::named_addresses(&facts)).unwrap_or_default()
     }

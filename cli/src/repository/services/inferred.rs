@@ -4,7 +4,6 @@ use gitops::substitute::has_variable;
 use gitops::yaml::Document;
 use gitops::yaml::field::{items, join, merge, nest, text};
 use gitops::{Object, Objects, helm};
-use operator_core::address::ServiceKey;
 use serde_json::{Value, json};
 
 use super::blocks::{Block, blocks, facts_of, gateway};
@@ -88,13 +87,18 @@ impl Inventory {
                 || asks_for_load_balancer(&values.merged, "");
             (blocks(&values.merged), is_known, "its chart is not rendered")
         } else if is_gateway(document) {
-            (Vec::from_iter(gateway(&document.value, "")), true, "its controller makes the Service")
+            let block = gateway(&document.value, "");
+            if block.is_none() && entry.left_out.is_none() {
+                // Its request may be in the settings of its controller, so the simulation does not get this Service.
+                self.load_balancers.push(infer(entry, Block::of_listeners(&spec["listeners"]), &values).0);
+            }
+            (Vec::from_iter(block), true, "its controller makes the Service")
         } else {
             (blocks(&json!({"spec": spec})), true, "its controller makes the Service")
         };
         let load_balancer = if is_known || !blocks.is_empty() { LoadBalancer::Known } else { LoadBalancer::Possible };
         let paths = blocks.iter().map(|block| block.path.clone()).collect();
-        blocks.into_iter().for_each(|block| self.add_block(entry, block, (&values, &owner)));
+        blocks.into_iter().for_each(|block| self.add_block(entry, block, &values));
         if entry.left_out.is_none() || (is_known && entry.opaque.is_some()) {
             self.unread.push(Unread { load_balancer, ..Unread::of(document, reason) });
         }
@@ -102,41 +106,54 @@ impl Inventory {
             .insert(index, ServiceSource { owner, load_balancer, may_apply, blocks: paths, values: values.merged });
     }
 
-    fn add_block(&mut self, entry: &Object, block: Block, (values, owner): (&Values, &Owner)) {
-        let (Block { path, evidence, mut manifest, traffic, .. }, document) = (block, &entry.document);
-        let place = values.place_of(&evidence).unwrap_or_else(|| document.place());
-        let ((namespace, name), object) = (installed_as(document), document.qualified_title());
-        let (namespace, has_namespace) = (namespace.unwrap_or("default"), namespace.is_some());
-        let key = ServiceKey::new(namespace, format!("{name}:{path}").trim_end_matches(':'));
-        merge(
-            &mut manifest,
-            &json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": key.name(), "namespace": namespace}}),
-        );
-        // A pool may select the labels that a Gateway's controller puts on its Service.
-        for (label, value) in owner.labels().filter(|_| is_gateway(document)) {
-            manifest["metadata"]["labels"][label] = value.as_str().into();
-        }
-
-        let facts = facts_of(&manifest);
-        merge(&mut manifest["spec"], &traffic);
-        let manifest = Document::at(&place, manifest);
-        let origin =
-            Origin { object: object.clone(), field: path, name: format!("{namespace}/{name}"), owner: owner.clone() };
-        let service = Service {
-            facts: facts.clone().unwrap_or_else(|_| manifest::identity(&manifest)),
-            manifest,
-            certainty: Certainty::Inferred(origin),
-            place: place.clone(),
-            has_namespace,
-        };
+    fn add_block(&mut self, entry: &Object, block: Block, values: &Values) {
+        let (service, unknown_request) = infer(entry, block, values);
         if entry.left_out.is_none() {
             self.load_balancers.push(service.clone());
         }
-        match why_unread(entry).or(facts.err()) {
+        match why_unread(entry).or(unknown_request) {
             None => self.insert(entry, service),
-            Some(why) => self.leave_out(entry, Unread::new(place, format!("Service of {object}"), why), Some(key)),
+            Some(why) => {
+                let title = format!("Service of {}", entry.document.qualified_title());
+                self.leave_out(entry, Unread::new(service.place, title, why), Some(service.facts.key));
+            }
         }
     }
+}
+
+/// The Service of a block, and why its request cannot be known.
+fn infer(
+    entry: &Object,
+    Block { path, evidence, mut manifest, traffic, .. }: Block,
+    values: &Values,
+) -> (Service, Option<String>) {
+    let document = &entry.document;
+    let owner = owner_of(entry);
+    let (named_namespace, name) = installed_as(document);
+    let namespace = named_namespace.unwrap_or("default");
+
+    let metadata = json!({"name": format!("{name}:{path}").trim_end_matches(':'), "namespace": namespace});
+    merge(&mut manifest, &json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata}));
+    if is_gateway(document) {
+        // A pool may select the labels that a Gateway's controller puts on its Service.
+        for (label, value) in owner.labels() {
+            manifest["metadata"]["labels"][label] = value.as_str().into();
+        }
+    }
+    let facts = facts_of(&manifest);
+    merge(&mut manifest["spec"], &traffic);
+
+    let place = values.place_of(&evidence).unwrap_or_else(|| document.place());
+    let manifest = Document::at(&place, manifest);
+    let origin = Origin { object: document.qualified_title(), field: path, name: format!("{namespace}/{name}"), owner };
+    let service = Service {
+        facts: facts.clone().unwrap_or_else(|_| manifest::identity(&manifest)),
+        manifest,
+        certainty: Certainty::Inferred(origin),
+        place,
+        has_namespace: named_namespace.is_some(),
+    };
+    (service, facts.err())
 }
 
 /// The namespace and the name under which a source installs its objects.
