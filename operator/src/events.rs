@@ -45,7 +45,7 @@ impl Recorder {
         Self { queue, dropped }
     }
 
-    /// Queues an event. `action` is one CamelCase word for what was attempted. `message` is truncated to 1 kB.
+    /// Queues an event. `action` is one CamelCase word for what was attempted. `message` is shortened to 1 kB.
     pub(crate) fn publish(
         &self,
         object: ObjectReference,
@@ -55,8 +55,8 @@ impl Recorder {
     ) {
         let mut note: String = message.into();
         if note.len() > 1_024 {
-            note.truncate(note.floor_char_boundary(1_020));
-            note.push('…');
+            // The end of a message has its fix, such as the ID to approve.
+            note.replace_range(note.floor_char_boundary(800)..note.ceil_char_boundary(note.len() - 220), "…");
         }
         let event =
             Event { type_, reason: reason.to_owned(), note: Some(note), action: action.to_owned(), secondary: None };

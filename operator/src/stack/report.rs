@@ -19,6 +19,7 @@ use crds::stack_status::Source;
 use crds::status::ObjectStatus;
 use crds::{Configuration, LoadBalancerStackStatus, support};
 use k8s_openapi::api::apps::v1::DaemonSet;
+use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::EventType;
 use operator_core::address::Holdings;
 use operator_core::cluster::{GOSSIP_PORT, Node};
@@ -106,6 +107,8 @@ struct ActiveStack {
     proved: Option<u64>,
     source_due: Option<Instant>,
     source: Option<Source>,
+    /// The Flux objects that apply it.
+    flux_owners: Vec<ObjectReference>,
 }
 
 /// Whether the active stack is applying a change.
@@ -260,9 +263,11 @@ impl Reporter {
         let before = self.active.source.as_ref().or(stack.status.source.as_ref());
         let now = Instant::now();
         if self.active.source_due.is_none_or(|due| due <= now) || before.is_none() || is_new {
-            let kustomization = source::kustomization(&self.context.client, &of).await;
-            self.active.source =
-                Some(operator_core::stack::status::source::source(&of, kustomization.as_ref(), before, is_new));
+            let owners = source::owners(&self.context.client, &of).await.unwrap_or_default();
+            if !owners.is_empty() {
+                self.active.flux_owners = owners.iter().map(source::reference).collect();
+            }
+            self.active.source = Some(operator_core::stack::status::source::source(&of, owners.last(), before, is_new));
             self.active.source_due = Some(now + SOURCE_PERIOD);
         }
         self.wake.at(self.active.source_due);
@@ -380,18 +385,29 @@ impl Reporter {
         self.written.get(uid).map(|last| *last + SPACING).filter(|until| *until > Instant::now())
     }
 
+    /// Publishes an event on the stack and on its Flux objects, for which Flux itself reports only `status: 'Failed'`.
+    fn publish(&self, stack: &Stack, type_: EventType, reason: &str, message: &str) {
+        let namespace = stack.object["metadata"]["namespace"].as_str().unwrap_or_default();
+        let object = reference::<crds::LoadBalancerStack>(namespace, &stack.name, Some(&stack.uid));
+        self.context.recorder.publish(object, type_, (reason, "Reconcile"), message);
+
+        if stack.uid == self.active.uid && flux_owner(&stack.object).is_some() {
+            for owner in &self.active.flux_owners {
+                self.context.recorder.publish(owner.clone(), type_, (reason, "Reconcile"), message);
+            }
+        }
+    }
+
     /// Emits an event when `Stalled` appears or changes, and when the status of `Ready` changes.
     fn emit_events(&self, stack: &Stack, before: &LoadBalancerStackStatus, now: &LoadBalancerStackStatus) {
         let parts = |status: &LoadBalancerStackStatus, type_| {
             condition::get(&status.conditions, type_).map(|c| (c.status.clone(), c.reason.clone(), c.message.clone()))
         };
-        let namespace = stack.object["metadata"]["namespace"].as_str().unwrap_or_default();
-        let object = reference::<crds::LoadBalancerStack>(namespace, &stack.name, Some(&stack.uid));
         let stalled = parts(now, ConditionType::Stalled);
         if let Some((_, reason, message)) =
             stalled.filter(|s| parts(before, ConditionType::Stalled).as_ref() != Some(s))
         {
-            self.context.recorder.publish(object, EventType::Warning, (&reason, "Reconcile"), message);
+            self.publish(stack, EventType::Warning, &reason, &message);
             return;
         }
         let (before, after) = (parts(before, ConditionType::Ready), parts(now, ConditionType::Ready));
@@ -399,8 +415,8 @@ impl Reporter {
             return;
         };
         match is.as_str() {
-            "True" => self.context.recorder.publish(object, EventType::Normal, (&reason, "Reconcile"), message),
-            "False" => self.context.recorder.publish(object, EventType::Warning, (&reason, "Reconcile"), message),
+            "True" => self.publish(stack, EventType::Normal, &reason, &message),
+            "False" => self.publish(stack, EventType::Warning, &reason, &message),
             _ => {}
         }
     }

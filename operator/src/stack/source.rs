@@ -1,6 +1,7 @@
-//! Reads from Flux which commit the stack came from. Flux is optional, and nothing depends on the result.
+//! Reads the Flux objects that apply the stack, for its commit and for events. Flux is optional.
 
 use api_client::error::chain;
+use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Api;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use operator_core::stack::status::source::{FluxOwner, flux_owner};
@@ -11,15 +12,28 @@ use tokio::time::timeout;
 /// The commit is only informational, so the reconcile continues without it after this time.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns the Kustomization behind `owner`, or the HelmRelease itself if no Kustomization created it.
-pub(crate) async fn kustomization(client: &kube::Client, owner: &FluxOwner) -> Option<Value> {
+/// The object of `owner`, followed by the Kustomization that applies it if it is a HelmRelease.
+pub(crate) async fn owners(client: &kube::Client, owner: &FluxOwner) -> Option<Vec<Value>> {
     let found = get(client, owner).await?;
-    if owner.kind == "Kustomization" {
-        return Some(found);
+    match flux_owner(&found) {
+        Some(behind) if owner.kind == "HelmRelease" && behind.kind == "Kustomization" => {
+            Some(vec![found, get(client, &behind).await?])
+        }
+        _ => Some(vec![found]),
     }
-    match flux_owner(&found).filter(|behind| behind.kind == "Kustomization") {
-        Some(behind) => get(client, &behind).await,
-        None => Some(found),
+}
+
+/// One of those objects as the subject of an event.
+pub(crate) fn reference(owner: &Value) -> ObjectReference {
+    let text = |value: &Value| value.as_str().map(str::to_owned);
+    let metadata = &owner["metadata"];
+    ObjectReference {
+        api_version: text(&owner["apiVersion"]),
+        kind: text(&owner["kind"]),
+        namespace: text(&metadata["namespace"]),
+        name: text(&metadata["name"]),
+        uid: text(&metadata["uid"]),
+        ..ObjectReference::default()
     }
 }
 
