@@ -1,5 +1,5 @@
-# Applies the HelmRelease in infra/lb. Put this file into the directory that you gave `flux bootstrap` as --path.
-# `lb` is Ready only when the stack is, so give your applications' Kustomization `dependsOn: [{name: lb}]`.
+# Applies the HelmRelease in infra/lb. This file belongs in the directory that you gave `flux bootstrap` as --path.
+# `lb` is Ready only when the stack is. docs/start/flux.md shows how applications wait for it.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:

@@ -1,5 +1,5 @@
 # Applies the load balancer in infra/lb. Put this file into the directory that you gave `flux bootstrap` as --path.
-# `lb` is Ready only when the stack is, so give your applications' Kustomization `dependsOn: [{name: lb}]`.
+# `lb` is Ready only when the stack is. docs/start/flux.md shows how applications wait for it.
 # For a HelmRelease, use sync-helm.yaml instead.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization

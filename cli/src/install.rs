@@ -1,4 +1,5 @@
 //! Writes what a new user applies: the operator's manifests, and a first stack.
 
+pub(crate) mod flux;
 pub(crate) mod manifests;
 pub(crate) mod proposal;

@@ -19,7 +19,7 @@ mod protections;
 mod subnets;
 mod survey;
 
-#[derive(Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct Options {
     /// A subnet to take addresses from; may be repeated [default: those of the nodes]
     #[arg(long, value_name = "CIDR", value_delimiter = ',', value_parser = subnets::parse)]
@@ -33,6 +33,20 @@ pub(crate) struct Options {
     /// Print a stack although the cluster has one
     #[arg(long)]
     force: bool,
+    /// The stack goes into the chart's values, so the chart grants its privileges.
+    #[arg(skip)]
+    is_for_chart: bool,
+}
+
+impl Options {
+    pub(crate) fn for_chart(&self) -> Self {
+        Self { is_for_chart: true, ..self.clone() }
+    }
+
+    /// The manual calls the pool `lan`. A printed stack keeps its released name, on which scripts may rely.
+    fn pool_name(&self) -> &'static str {
+        if self.is_for_chart { "lan" } else { "default" }
+    }
 }
 
 /// A stack as YAML, and the things that the user has to check or change.
@@ -68,7 +82,7 @@ pub(crate) fn propose(survey: &Survey, options: &Options, namespace: Option<&str
     });
     proposal.line(&format!("  namespace: {:?}", namespace.unwrap_or(DEFAULT_NAMESPACE)));
     proposal.line("spec:");
-    protections::add(survey, options.production, &mut proposal);
+    protections::add(survey, options, &mut proposal);
     add_class(survey, &mut proposal);
     add_pools(survey, options, &mut proposal)?;
     if survey.excludes_all_nodes() {
@@ -111,7 +125,7 @@ fn add_class(survey: &Survey, proposal: &mut Proposal) {
 
 fn add_pools(survey: &Survey, options: &Options, proposal: &mut Proposal) -> anyhow::Result<()> {
     if let Some(addresses) = subnets::of_only_node(survey).filter(|_| options.subnet.is_empty()) {
-        add_node_pool(&addresses, proposal);
+        add_node_pool(options.pool_name(), &addresses, proposal);
         return Ok(());
     }
     let segments = subnets::segments(survey, &options.subnet, &mut proposal.warnings)?;
@@ -120,7 +134,7 @@ fn add_pools(survey: &Survey, options: &Options, proposal: &mut Proposal) -> any
     proposal.line("  pools:");
     for (index, segment) in segments.iter().enumerate() {
         let suffix = if index == 0 { String::new() } else { format!("-{}", index + 1) };
-        proposal.line(&format!("    - name: default{suffix}"));
+        proposal.line(&format!("    - name: {}{suffix}", options.pool_name()));
         proposal.line("      addresses:");
         for subnet in segment {
             let block = pools::choose(subnet.range, options.offset, &survey.used)?;
@@ -137,10 +151,10 @@ fn add_pools(survey: &Survey, options: &Options, proposal: &mut Proposal) -> any
     Ok(())
 }
 
-fn add_node_pool(addresses: &[IpAddr], proposal: &mut Proposal) {
+fn add_node_pool(name: &str, addresses: &[IpAddr], proposal: &mut Proposal) {
     proposal.line("  # The only node is in no known subnet with spare addresses, so Services share its own.");
     proposal.line("  # They need different ports, and cannot use those of SSH, the API server, etcd or the kubelet.");
-    proposal.stack += "  pools:\n    - name: default\n      allowNodeAddresses: true\n      addresses:\n";
+    proposal.stack += &format!("  pools:\n    - name: {name}\n      allowNodeAddresses: true\n      addresses:\n");
     addresses.iter().for_each(|address| proposal.line(&format!("        - \"{address}\"")));
     proposal.warnings.push(format!(
         "Services will take over their ports on the node's own {}; if its network has unused addresses, pass --subnet",

@@ -1,4 +1,4 @@
-//! `init` as the quick start runs it, with its output piped to kubectl.
+//! `init` as the quick start runs it, and as it writes a Flux install.
 
 use super::*;
 
@@ -9,4 +9,55 @@ fn init_names_the_server_that_it_read_on_standard_error() {
     let run = checkout.run("init --kubeconfig kubeconfig --force --subnet 192.0.2.0/24");
     run.expect(0, &[&format!("Reading the cluster at {url}\n")]);
     assert!(run.text.starts_with("apiVersion: "), "{}", run.text);
+}
+
+pub(crate) const INIT_FLUX: &str = "init --flux clusters/home --registry oci://example.com/team/";
+
+#[test]
+fn flux_install_has_the_registry_and_a_pool_of_the_subnet() {
+    let checkout = Checkout::with(&[("clusters/home/kustomization.yaml", "resources: []")]);
+    api_server::start(&checkout);
+    let run = checkout.run(&format!(
+        "{INIT_FLUX} --pull-secret login -n edge --kubeconfig kubeconfig --force --subnet 10.0.0.0/24 --production"
+    ));
+    run.expect(0, &["Wrote infra/lb/values.yaml", "add lb.yaml to the resources"]).hides("kustomize/components");
+
+    for (file, part) in [
+        ("infra/lb/values.yaml", "- name: lan\n"),
+        ("infra/lb/values.yaml", "10.0.0.240-10.0.0.249"),
+        ("infra/lb/release.yaml", "url: oci://example.com/team/charts/lbstack\n"),
+        ("infra/lb/release.yaml", "\n  secretRef: {name: login}\n"),
+        ("clusters/home/lb.yaml", "namespace: edge}"),
+    ] {
+        let text = read(checkout.0.path().join(file));
+        assert!(text.contains(part) && !text.contains("lbstack-system"), "{file} lacks {part:?}:\n{text}");
+    }
+}
+
+#[test]
+fn flux_install_takes_a_converted_stack_in_any_layout() {
+    let converted = Checkout::of("repositories/convert-class-in-values").run("convert .").text;
+    let converted = converted.split("warning: ").next().unwrap();
+    let stack: Value = serde_yaml::from_str(converted).unwrap();
+    for text in [converted.to_owned(), converted.replace('\n', "\r\n"), stack.to_string()] {
+        let checkout = Checkout::with(&[("clusters/home/.keep", ""), ("stack.txt", &text)]);
+        checkout.run(&format!("{INIT_FLUX} --stack stack.txt")).expect(0, &[]);
+        let values: Value = serde_yaml::from_str(&read(checkout.0.path().join("infra/lb/values.yaml"))).unwrap();
+        assert_eq!(values["stack"], stack["spec"]);
+    }
+}
+
+#[test]
+fn flux_install_writes_nothing_after_an_error() {
+    for (file, text, message) in [
+        ("clusters/home/lb.yaml", "mine".to_owned(), "clusters/home/lb.yaml exists"),
+        ("infra/lb/install.yaml", "mine".to_owned(), "infra/lb/install.yaml exists"),
+        ("stack.txt", stack(&pool(9, 1)), "spec.pools[0].addresses"),
+        ("stack.txt", services(), "must hold one LoadBalancerStack"),
+    ] {
+        let checkout =
+            Checkout::with(&[("clusters/home/.keep", ""), ("stack.txt", &stack(&pool(1, 9))), (file, &text)]);
+        checkout.run(&format!("{INIT_FLUX} --stack stack.txt")).expect(1, &[message]);
+        assert!(Repository::open(&checkout.0).unwrap().statuses(None).unwrap().is_empty(), "{message}");
+    }
 }

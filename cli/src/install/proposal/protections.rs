@@ -5,7 +5,7 @@ use operator_core::cluster::{Node, placement};
 use operator_core::dead_pods::Checks;
 use operator_core::stack::children::daemonset;
 
-use super::{Proposal, Survey};
+use super::{Options, Proposal, Survey};
 
 /// A permission that the default install lacks.
 struct Privilege {
@@ -24,23 +24,23 @@ const MARKING: Privilege = Privilege {
     component: "fast-failover",
 };
 
-pub(super) fn add(survey: &Survey, is_production: bool, proposal: &mut Proposal) {
+pub(super) fn add(survey: &Survey, options: &Options, proposal: &mut Proposal) {
     proposal.line("  # `lbstack status` lists the protections that the profile gives on this cluster.");
-    if !is_production {
+    if !options.production {
         return proposal.line("  profile: Recommended");
     }
     proposal.line("  profile: Production");
-    check_node_rules(survey, proposal);
-    check_marking(survey, proposal);
+    check_node_rules(survey, options, proposal);
+    check_marking(survey, options, proposal);
     proposal.warnings.extend(too_few_announcers(survey).map(str::to_owned));
 }
 
-fn check_node_rules(survey: &Survey, proposal: &mut Proposal) {
+fn check_node_rules(survey: &Survey, options: &Options, proposal: &mut Proposal) {
     if let Some(product) = survey.platform.ebpf_data_path().map(<&str>::from) {
         let why = format!("{product}'s eBPF data path bypasses the rules that keep open connections");
         return turn_off(&NET_ADMIN, &why, proposal);
     }
-    require(&NET_ADMIN, proposal);
+    require(&NET_ADMIN, options, proposal);
     if survey.platform.runs_calico() {
         let warning = "if Calico runs in eBPF mode, spec.nodeRules keeps no connection and spec.fastFailover.paths has \
                        no effect; check bpfEnabled in its FelixConfiguration";
@@ -49,7 +49,7 @@ fn check_node_rules(survey: &Survey, proposal: &mut Proposal) {
 }
 
 /// A node rule needs only one other node, and marking needs a majority.
-fn check_marking(survey: &Survey, proposal: &mut Proposal) {
+fn check_marking(survey: &Survey, options: &Options, proposal: &mut Proposal) {
     let has_node_rules = survey.platform.ebpf_data_path().is_none();
     let (count, needed) = (speakers(survey.nodes.iter()), if has_node_rules { 2 } else { Checks::MIN_SPEAKERS });
     if count < needed {
@@ -59,7 +59,7 @@ fn check_marking(survey: &Survey, proposal: &mut Proposal) {
         );
         return turn_off(&MARKING, &why, proposal);
     }
-    require(&MARKING, proposal);
+    require(&MARKING, options, proposal);
 }
 
 /// The switches stay on, because they do no harm and start to work when the cluster grows.
@@ -84,7 +84,10 @@ fn speakers<'a>(nodes: impl Iterator<Item = &'a serde_json::Value>) -> usize {
 }
 
 /// Also warns, because nobody reads the comments of a stack that is piped to kubectl.
-fn require(Privilege { what, component, .. }: &Privilege, proposal: &mut Proposal) {
+fn require(Privilege { what, component, .. }: &Privilege, options: &Options, proposal: &mut Proposal) {
+    if options.is_for_chart {
+        return proposal.line(&format!("  # For this profile, the chart grants {what}."));
+    }
     let how = format!("add kustomize/components/{component} to the install, or use `lbstack manifests --{component}`");
     proposal.line(&format!("  # The profile needs {what}:"));
     proposal.line(&format!("  # {how}."));
