@@ -1,36 +1,37 @@
-//! Follows each page of `docs/recipes` in a repository that has the recommended stack and one Service.
+//! Follows each page of `docs/recipes` in a repository that has the Flux install and one Service.
 //!
-//! A `yaml` block adds or replaces objects, and one with only `spec` sets those fields of the stack. The commands of a
+//! A `yaml` block adds or replaces objects, and one with `stack` is merged into the chart's values. The commands of a
 //! `console` block are compared with the plan. A plan knows no nodes, so lines about nodes and sessions are not checked.
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use crate::init::INIT_FLUX;
 use crate::{Checkout, files, read, repository};
 
 /// What every recipe starts from. `web` holds 192.0.2.240.
-const START: &str = "
+const STACK: &str = "
 apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata: {name: lbstack, namespace: lbstack-system}
 spec: {profile: Recommended, pools: [{name: lan, addresses: [192.0.2.240-192.0.2.249]}]}
----
+";
+const WEB: &str = "
 apiVersion: v1
 kind: Service
 metadata: {name: web, namespace: default}
 spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: 80}]}
 ";
-const STACK_FILE: &str = "LoadBalancerStack-lbstack.yaml";
+const PRODUCTION: &str = "stack: {profile: Production}";
+const VALUES_FILE: &str = "infra/lb/values.yaml";
 /// A title that names a task starts with a verb.
 const VERBS: &str = "Allow Announce Approve Balance Change Check Expose Find Fix Give Keep Leave Prefer Protect Reserve Run See Serve \
      Share Speed Take Use";
 
 #[test]
 fn every_recipe_has_the_form_and_the_outcome_that_it_shows() {
-    let pages = files(&repository().join("docs/recipes"));
-    assert!(pages.len() >= 25, "{pages:?}");
-    let failure = |path: &std::path::PathBuf| Some(format!("{}: {}", path.display(), check(&read(path)).err()?));
-    let failures = Vec::from_iter(pages.iter().filter_map(failure));
+    let failures =
+        Vec::from_iter(pages().iter().filter_map(|(name, text)| Some(format!("{name}: {}", check(text).err()?))));
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
@@ -46,7 +47,7 @@ fn wrong_recipes_fail() {
         ("find-the-node", "192.0.2.240", "192.0.2.241", "has 192.0.2.240"),
         ("pin-an-ip", "```console", "```text", "no command"),
         ("pin-an-ip", "\n- ", "\n- More.\n- ", "two caveats"),
-        ("one-interface", "  profile: Recommended\n", "", "profile"),
+        ("one-interface", "  l2Advertisements:", "  profile: Recommended\n  l2Advertisements:", "profile"),
     ] {
         let found = check(&page(name).replace(from, to)).expect_err(from).to_string();
         assert!(found.contains(error), "{name} with {to:?}: {found}");
@@ -106,10 +107,32 @@ fn renaming_the_peer_resets_no_session() {
 #[test]
 fn step_to_production_is_safe_with_its_privileges() {
     let checkout = start(&[]);
-    checkout.write("install.yaml", &checkout.run("manifests").text).commit();
-    checkout.write("install.yaml", &checkout.run("manifests --fast-failover --node-rules").text);
-    apply(&checkout, "spec: {profile: Production}");
+    apply(&checkout, PRODUCTION);
     checkout.run("plan --offline").expect(0, &["assumes that no node is cordoned", "Safe: "]);
+
+    let plain =
+        Checkout::with(&[("stack.yaml", STACK), ("web.yaml", WEB), ("install.yaml", &checkout.run("manifests").text)]);
+    plain.write("install.yaml", &plain.run("manifests --fast-failover --node-rules").text);
+    plain.edit("stack.yaml", "Recommended", "Production").run("plan --offline").expect(0, &["Safe: "]);
+}
+
+/// `Production` holds more changes for an approval, and a plan shows the addresses that follow it.
+#[test]
+fn every_recipe_gives_the_same_addresses_with_production() {
+    for (path, text) in pages() {
+        let earlier = earlier_page(&text);
+        let checkouts =
+            ["stack: {}", PRODUCTION].map(|profile| start(&Vec::from_iter(manifests(&earlier).chain([profile]))));
+        for manifest in manifests(&text).filter(|manifest| !manifest.contains("approved: ")) {
+            let [recommended, production] = checkouts.each_ref().map(|checkout| {
+                apply(checkout, manifest);
+                plan(checkout)
+            });
+            for key in ["services", "findings", "unknown"] {
+                assert_eq!(production[key], recommended[key], "{path}: {key}");
+            }
+        }
+    }
 }
 
 #[test]
@@ -118,8 +141,8 @@ fn production_profile_holds_the_removals() {
         ("change-the-range", "`profile: Production` holds it back"),
         ("address-conflict", "With `profile: Production`, the exclusion needs"),
     ] {
-        let checkout = start(&["spec: {profile: Production}"]);
-        apply(&checkout, &manifest_of(name, statement).replace("Recommended", "Production"));
+        let checkout = start(&[PRODUCTION]);
+        apply(&checkout, &manifest_of(name, statement));
         assert_eq!(plan(&checkout)["approval"]["approved"], false, "{name}");
     }
 }
@@ -135,8 +158,24 @@ fn ingress_controller_and_gateway_get_the_addresses_that_they_request() {
     assert_eq!(checkout.plan("--offline --strict"), expected);
 }
 
+/// The name and the text of each recipe.
+fn pages() -> Vec<(String, String)> {
+    let files = files(&repository().join("docs/recipes"));
+    assert!(files.len() >= 25, "{files:?}");
+    let names = files.iter().map(|file| file.file_stem().unwrap().to_str().unwrap());
+    names.map(|name| (name.to_owned(), page(name))).collect()
+}
+
+/// Blocks of YAML without prose between them are one commit, so they are joined.
 fn page(name: &str) -> String {
-    read(format!("docs/recipes/{name}.md"))
+    let adjacent = regex::Regex::new("(```yaml\n(?:[^`]|`[^`])*)```\n\n```yaml\n").unwrap();
+    adjacent.replace_all(&read(format!("docs/recipes/{name}.md")), "${1}---\n").into_owned()
+}
+
+/// The recipe from which a page continues; empty if there is none.
+fn earlier_page(text: &str) -> String {
+    let link = regex::Regex::new(r"This continues from \[[^\]]*\]\(([a-z-]+)\.md\)").unwrap();
+    link.captures(text).map(|found| page(&found[1])).unwrap_or_default()
 }
 
 /// The language and the text of each code block.
@@ -155,10 +194,15 @@ fn manifest_of(name: &str, statement: &str) -> String {
     manifests(&text).next().unwrap().to_owned()
 }
 
-/// A repository in which [`START`] and `more` are committed.
+/// A repository in which the install of [`STACK`], [`WEB`] and `more` are committed.
 fn start(more: &[&str]) -> Checkout {
-    let checkout = Checkout::with(&[]);
-    apply(&checkout, START);
+    let checkout = Checkout::with(&[("stack.txt", STACK), (".gitignore", VALUES_FILE)]);
+    apply(&checkout, WEB);
+    checkout.run(&format!("{INIT_FLUX} --stack stack.txt")).expect(0, &[]);
+    // These tests have no kustomize to generate the ConfigMap, so `apply` writes it.
+    checkout
+        .write("infra/lb/kustomization.yaml", "namespace: lbstack-system\nresources: [release.yaml, config-map.yaml]");
+    apply(&checkout, "stack: {}");
     for manifest in more {
         apply(&checkout, manifest);
     }
@@ -169,12 +213,15 @@ fn start(more: &[&str]) -> Checkout {
 fn apply(checkout: &Checkout, manifest: &str) {
     for object in serde_yaml::from_multiple::<Value>(manifest).unwrap() {
         if let Some(kind) = object["kind"].as_str() {
-            let file = format!("{kind}-{}.yaml", object["metadata"]["name"].as_str().unwrap());
+            let file = format!("clusters/home/{kind}-{}.yaml", object["metadata"]["name"].as_str().unwrap());
             checkout.write(&file, &serde_yaml::to_string(&object).unwrap());
-        } else if let Some(fields) = object["spec"].as_object() {
-            let mut stack: Value = serde_yaml::from_str(&read(checkout.0.path().join(STACK_FILE))).unwrap();
-            stack["spec"].as_object_mut().unwrap().extend(fields.clone());
-            checkout.write(STACK_FILE, &serde_yaml::to_string(&stack).unwrap());
+        } else if object["stack"].is_object() {
+            let file = checkout.0.path().join(VALUES_FILE);
+            let mut values: Value = serde_yaml::from_str(&read(&file)).unwrap();
+            gitops::yaml::field::merge(&mut values, &object);
+            std::fs::write(file, values.to_string()).unwrap();
+            let config_map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "lbstack-values"}, "data": {"values.yaml": values.to_string()}});
+            checkout.write("infra/lb/config-map.yaml", &config_map.to_string());
         } else {
             assert!(object["jobs"].is_object(), "neither an object, a part of the stack nor a workflow:\n{manifest}");
         }
@@ -188,8 +235,7 @@ fn plan(checkout: &Checkout) -> Value {
 
 fn check(text: &str) -> Result<()> {
     check_form(text)?;
-    let earlier = regex::Regex::new(r"This continues from \[[^\]]*\]\(([a-z-]+)\.md\)").unwrap();
-    let earlier = earlier.captures(text).map(|found| page(&found[1])).unwrap_or_default();
+    let earlier = earlier_page(text);
     let checkout = start(&Vec::from_iter(manifests(&earlier)));
     let (mut planned, mut is_checked, mut has_check) = (Value::Null, false, false);
     for (language, block) in blocks(text) {
@@ -235,9 +281,11 @@ fn check_form(text: &str) -> Result<()> {
         VERBS.split(' ').any(|verb| text.starts_with(&format!("# {verb} "))),
         "the title starts with none of {VERBS}"
     );
-    ensure!(manifests(text).next().is_some_and(|it| it.starts_with("apiVersion: ")), "the first manifest is not whole");
-    let mut stacks = manifests(text).filter(|it| it.contains("kind: LoadBalancerStack"));
-    ensure!(stacks.all(|it| it.contains("\nspec:\n  profile: ")), "a stack does not start with a profile");
+    ensure!(
+        !manifests(text)
+            .any(|manifest| manifest.contains("kind: LoadBalancerStack") || manifest.contains("  profile: ")),
+        "a block has a whole stack or a profile; show only the fields to change"
+    );
     let caveats = text.split_once("\n## Good to know\n").map_or("", |(_, caveats)| caveats);
     let count = caveats.lines().filter(|line| !line.is_empty() && !line.starts_with(' ')).count();
     ensure!(count <= 2, "the page has more than two caveats");

@@ -40,7 +40,11 @@ fn rollout(lab: &Lab) -> Result<()> {
     let [stack, release, _gateway, _mail] = blocks.map(|block| block.replace("192.0.2.", "192.168.33."));
     lab.import(&lab.site().tools.path("traefik.tar"))?;
     let platform = Platform::new(lab)?;
-    platform.install(&stack)?;
+    let mut spec = serde_yaml::from_str::<Value>(&stack)?["stack"].take();
+    spec["profile"] = "Recommended".into();
+    let mut stack: Value = serde_yaml::from_str(e2e::platform::STACK)?;
+    stack["spec"] = spec;
+    platform.install(&stack.to_string())?;
     lab.apply(&manifest(serde_yaml::from_str::<Value>(&release)?["spec"]["values"].take())?)?;
     lab.apply(&application())?;
     let old = wait_pods_other_than(lab, &[])?;

@@ -72,7 +72,7 @@ fn release_fields(lab: &Lab) -> Result<()> {
 
 /// Renames the pool. If kustomize-controller still owned the old entry, the stack would have both.
 fn only_values_define_the_stack(platform: &Platform<'_>, values: &str) -> Result<()> {
-    let commit = helm_release::commit(platform, &values.replace("production", "renamed"))?;
+    let commit = helm_release::commit(platform, &values.replace("name: lan", "name: renamed"))?;
     platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT)?;
     let pools = platform.stack()?["spec"]["pools"].take();
     ensure!(pools == json!([{"name": "renamed", "addresses": ["192.168.33.240/28"]}]), "the pools are {pools}");
