@@ -53,7 +53,7 @@ LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary 
 
 .PHONY: help ci test-all $(filter-out [ ] wait,$(STEPS)) $(LONG_STEPS) lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim sim-membership soak
 .PHONY: cached ci-build ci-lint ci-test ci-lab test-programs
-.PHONY: bench bench-all bench-compare bench-programs bench-page dist install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
+.PHONY: bench bench-all bench-compare bench-programs bench-page dist publish install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
 
 ##@ Try and install
 
@@ -69,6 +69,9 @@ lab: lab-programs ## Start the lab and open a shell in it
 dist: ## Write the image archive, install.yaml, the chart and the command line to target/dist; needs no registry
 	@[ "$$(uname -s)" = Linux ] && hash cargo jq || { echo "make dist: this needs Linux, Rust and jq" >&2; exit 1; }
 	@binaries=$(call binaries,$(HOST_ARCH)); release/dist $$binaries
+
+publish: ## Build for your cluster's nodes, push to your registry, and install the command line: REGISTRY=registry.example.com
+	@release/for-cluster "$(REGISTRY)"
 
 install: ## Install the command line where `cargo install` would, from the build of `make dist`
 	@binary=$(call binaries,$(HOST_ARCH)); install -Dv "$${binary#*=}" "$${CARGO_INSTALL_ROOT:-$${CARGO_HOME:-$$HOME/.cargo}}/bin/lbstack"
