@@ -98,7 +98,7 @@ pub(crate) fn shipped(path: &str) -> Result<String> {
 }
 
 /// Lets the `OCIRepository` in a manifest use plain HTTP, because the lab's registry has no certificate.
-pub(crate) fn without_tls(manifest: &str) -> String {
+fn without_tls(manifest: &str) -> String {
     manifest.replace("url: oci://", "insecure: true\n  url: oci://")
 }
 
