@@ -60,6 +60,9 @@ impl Connection {
         let server = SocketAddr::new(address, 80);
         let any: IpAddr = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
         let socket = Socket::new(Domain::for_address(server), Type::STREAM, None)?;
+        if address.is_ipv6() {
+            socket.set_only_v6(true)?;
+        }
         socket.bind(&SocketAddr::new(any, 0).into())?;
         socket.connect_timeout(&server.into(), HANG_TIMEOUT)?;
 
