@@ -36,6 +36,14 @@ fn every_recipe_has_the_form_and_the_outcome_that_it_shows() {
 }
 
 #[test]
+fn readme_shows_a_real_plan() {
+    let text = read("README.md");
+    let (_, block) = blocks(&text).find(|(language, _)| *language == "console").unwrap();
+    let (command, shown) = block.trim_start_matches("$ lbstack ").split_once('\n').unwrap();
+    check_plan(&crate::lbstack(&repository(), command).text, shown).unwrap();
+}
+
+#[test]
 fn wrong_recipes_fail() {
     for (name, from, to, error) in [
         ("address-conflict", "lbstack.dev/loadBalancerIPs", "example.com/note", "has 192.0.2.240"),
@@ -256,7 +264,9 @@ fn check(text: &str) -> Result<()> {
             for step in format!("\n{block}").split("\n$ ").skip(1) {
                 let (command, shown) = step.split_once('\n').with_context(|| format!("`{step}` has no output"))?;
                 match Vec::from_iter(command.split(' ')).as_slice() {
-                    ["lbstack", "plan"] | ["lbstack", "plan", "--offline"] => check_plan(&checkout, shown)?,
+                    ["lbstack", "plan"] | ["lbstack", "plan", "--offline"] => {
+                        check_plan(&checkout.run("plan --offline").text, shown)?
+                    }
                     // The plan has the addresses that follow the approval, which a cluster would not show yet.
                     _ if is_held => continue,
                     ["kubectl", "get", "svc", name, "-o", _] | ["lbstack", "why", name, ..] => {
@@ -293,8 +303,7 @@ fn check_form(text: &str) -> Result<()> {
 }
 
 /// The page must show the whole output, except where a line `…` stands for other lines. It must include the result.
-fn check_plan(checkout: &Checkout, shown: &str) -> Result<()> {
-    let printed = checkout.run("plan --offline").text;
+fn check_plan(printed: &str, shown: &str) -> Result<()> {
     let parts = Vec::from_iter(shown.trim_end().split("…\n").map(regex::escape));
     let pattern = regex::Regex::new(&format!("^{}$", parts.join(r"(?:.*\n)*"))).unwrap();
     ensure!(pattern.is_match(printed.trim_end()), "the plan does not print\n{shown}\nbut\n{printed}");
