@@ -153,6 +153,13 @@ fn image_is_described(lab: &Lab) -> Result<()> {
     let names: Vec<_> = sbom["components"].as_array().into_iter().flatten().map(|entry| &entry["name"]).collect();
     ensure!(sbom["metadata"]["component"]["version"] == VERSION && names.contains(&&json!("kube")), "{names:?}");
     ensure!(!names.contains(&&json!("proptest")), "the SBOM lists a crate that only tests use");
+
+    let extract = extract.replace("sbom.cdx.json", "NOTICES");
+    let notices = command::output(lab.command("sh").current_dir(&lab.site().directory).args(["-c", &extract]))?;
+    for (library, licence) in [("glibc", "GNU LESSER GENERAL PUBLIC LICENSE"), ("libgit2", "LINKING EXCEPTION")] {
+        ensure!(names.contains(&&json!(library)), "the SBOM lacks {library}");
+        ensure!(notices.contains(&format!("\n{library} ")) && notices.contains(licence), "NOTICES lacks {library}");
+    }
     Ok(())
 }
 
