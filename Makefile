@@ -53,7 +53,7 @@ LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary 
 
 .PHONY: help ci test-all $(filter-out [ ] wait,$(STEPS)) $(LONG_STEPS) lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim sim-membership soak
 .PHONY: cached ci-build ci-lint ci-test ci-lab test-programs
-.PHONY: bench bench-all bench-compare bench-programs bench-page dist publish install cross-tools test-arm64 test-install check-tag sign anonymous-pull macos github-release runner-disk
+.PHONY: bench bench-all bench-compare bench-programs bench-page dist publish install cross-tools test-arm64 test-install advisories check-tag sign anonymous-pull macos github-release runner-disk
 
 ##@ Try and install
 
@@ -332,6 +332,9 @@ measure-%:
 	@$(BENCH) show $*
 
 ##@ Publish a release
+
+advisories: ## Check the dependencies against the RustSec database; needs the internet
+	@.ci/advisories
 
 check-tag: ## Check that TAG is the tag of this version
 	@[ "$${TAG:-}" = v$(VERSION) ] || { echo "make check-tag: TAG is '$${TAG:-}', but the version in Cargo.toml needs v$(VERSION)" >&2; exit 1; }

@@ -35,7 +35,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           environment-file: release/environment.yaml
-      - run: make check-tag cross-tools TAG="$GITHUB_REF_NAME"
+      - run: make check-tag advisories cross-tools TAG="$GITHUB_REF_NAME"
       - uses: actions/download-artifact@v5
         with:
           name: macos
