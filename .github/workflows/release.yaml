@@ -26,27 +26,31 @@ jobs:
       contents: write # the GitHub release
       packages: write # the registry
       id-token: write # cosign's keyless signatures
+      attestations: write # the provenance
     env:
       SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
         with:
           environment-file: release/environment.yaml
       - run: make check-tag advisories cross-tools TAG="$GITHUB_REF_NAME"
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
         with:
           name: macos
           path: target/macos
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@c94ce9fb468520275223c153574b00df6fe4bcc9 # v3.7.0
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
       # A registry accepts only lower-case names.
       - run: make release sign MACOS="target/macos" REGISTRY="ghcr.io/${GITHUB_REPOSITORY,,}"
+      - uses: actions/attest-build-provenance@96278af6caaf10aea03fd8d33a09a777ca52d62f # v3.2.0
+        with:
+          subject-checksums: target/dist/subjects.txt
       - run: make github-release
         env:
           GH_TOKEN: ${{ github.token }}
@@ -57,10 +61,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
         with:
           environment-file: release/environment.yaml
       - run: make anonymous-pull REGISTRY="ghcr.io/${GITHUB_REPOSITORY,,}"
