@@ -61,7 +61,7 @@ async fn reconcile(context: &Context, spread: &mut Spread, nodes: &ByName<Node>)
             sent.with_context(|| format!("evicting pod {pod}"))?;
             tracing::info!(pod, "evicted a replica from the leader's node, because another node can run it");
             spread.handle_evicted();
-            Ok(None)
+            Ok(Some(DEBOUNCE))
         }
     }
 }

@@ -17,7 +17,7 @@ pub enum Decision {
     Keep,
     /// Read the pods again soon, because one is starting or a rollout is replacing them.
     Wait,
-    /// Evict this pod, and call [`Spread::handle_evicted`].
+    /// Evict this pod, call [`Spread::handle_evicted`], and read the pods again soon.
     Evict(String),
 }
 
@@ -25,8 +25,8 @@ pub enum Decision {
 #[derive(Debug, Default)]
 pub struct Spread {
     candidates: BTreeSet<String>,
-    /// The candidates at the last eviction. If the scheduler has passed them over, as for lack of memory, it would do
-    /// so again.
+    /// The candidates at the last eviction, until the replicas are on different nodes. If the scheduler has passed them
+    /// over, as for lack of memory, it would do so again.
     offered: BTreeSet<String>,
 }
 
@@ -39,7 +39,7 @@ impl Spread {
         let candidates = nodes.values().filter(|node| spec["nodeName"] != node.name && can_run(node, spec));
         self.candidates = candidates.map(|node| node.name.clone()).collect();
         self.offered.retain(|node| self.candidates.contains(node));
-        if self.offered == self.candidates || !prefers_different_nodes(spec) {
+        if self.candidates.is_empty() || !prefers_different_nodes(spec) {
             return Decision::Keep;
         }
 
@@ -50,6 +50,10 @@ impl Spread {
             return Decision::Wait;
         }
         if replicas.iter().any(|pod| pod["spec"]["nodeName"] != spec["nodeName"]) {
+            self.offered.clear();
+            return Decision::Keep;
+        }
+        if self.offered == self.candidates {
             return Decision::Keep;
         }
 
@@ -112,6 +116,16 @@ mod tests {
             spread.handle_evicted();
             assert_eq!(decide(spread, pod("standby", "a"), ready("b")), Decision::Keep);
             assert_eq!(decide(spread, pod("standby", "a"), Node { is_cordoned: true, ..ready("b") }), Decision::Keep);
+        }
+    }
+
+    #[test]
+    fn standby_is_evicted_again_after_a_drain_between_two_passes() {
+        let spread = &mut Spread::default();
+        for _ in 0..2 {
+            assert_eq!(decide(spread, pod("standby", "a"), ready("b")), Decision::Evict("standby".to_owned()));
+            spread.handle_evicted();
+            assert_eq!(decide(spread, pod("standby", "b"), ready("b")), Decision::Keep);
         }
     }
 
