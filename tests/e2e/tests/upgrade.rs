@@ -9,11 +9,13 @@ mod fixtures;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::gitops::flux::Delivery;
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
 use e2e::network::router::{Frr, Router};
+use e2e::observers::connections::{Connections, State};
+use e2e::observers::transfer::ensure_whole_during;
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
 use e2e::platform::{
     DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, spec, workload,
@@ -68,13 +70,16 @@ const ROUTER: &str = "router bgp 64501
 const FROM_0_1: (&str, Test) = ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1);
 const FROM_0_6: (&str, Test) =
     ("long::from_0_6_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_6));
-const FROM_0_7: (&str, Test) = ("long::from_0_7_and_back_no_address_of_a_single_pod_changes_its_owner", from_0_7);
+const FROM_0_7: &[(&str, Test)] = &[
+    ("long::from_0_7_and_back_no_address_of_a_single_pod_changes_its_owner", single_pod_from_0_7),
+    ("long::from_0_7_and_back_no_open_connection_breaks", open_connections_from_0_7),
+];
 
-/// Each release takes minutes to build, so each test has a kind of lab with only its own release.
+/// Each release takes minutes to build, so each has its own kind of lab.
 pub(crate) const SUITES: [Suite; 3] = [
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_1])], lab: || RELEASE_0_1.lab() },
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_6])], lab: || RELEASE_0_6.lab() },
-    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_7])], lab: || RELEASE_0_7.lab() },
+    Suite { name: "upgrade", areas: &[("releases", FROM_0_7)], lab: || RELEASE_0_7.lab() },
 ];
 
 fn from_0_1(lab: &Lab) -> Result<()> {
@@ -101,7 +106,7 @@ fn and_back(lab: &Lab, release: Release) -> Result<()> {
 }
 
 /// The two releases have different election rules, and `Recommended` has no relay that could hide a move.
-fn from_0_7(lab: &Lab) -> Result<()> {
+fn single_pod_from_0_7(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     install(&platform, RELEASE_0_7, &json!({"profile": "Recommended", "pools": [spec::usual_pool()]}))?;
     let mut pod = workload::deployment(SHOP, "web", 1);
@@ -131,6 +136,48 @@ fn from_0_7(lab: &Lab) -> Result<()> {
     ensure_owners()?;
     roll_out(&platform, "Roll back", &RELEASE_0_7.kustomization(), RELEASE_0_7.commit)?;
     ensure_owners()
+}
+
+/// The two releases write different tables. Each rollout begins with direct and with relayed connections, and the next
+/// move shows that the new speakers relay those of the old ones.
+fn open_connections_from_0_7(lab: &Lab) -> Result<()> {
+    let platform = Platform::new(lab)?;
+    let mut spec = json!({"profile": "Recommended", "pools": [spec::usual_pool()]});
+    install(&platform, RELEASE_0_7, &spec)?;
+    platform.permit_node_rules(true)?;
+    spec["nodeRules"] = true.into();
+    platform.change_stack("Turn the node rules on", &stack(&spec)?)?;
+
+    let address = platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
+    let (client, addresses) = (lab.client().netns().clone(), [address.parse()?]);
+    let mut held = Vec::new();
+    let mut hold_through = |event: &str, cause: &dyn Fn() -> Result<()>| {
+        held.push(Connections::open(&client, &addresses, 30)?);
+        ensure_whole_during(&client, &addresses, cause).with_context(|| format!("during {event}"))?;
+        for (batch, connections) in held.iter_mut().enumerate() {
+            let counts = connections.check();
+            lab.log(format_args!("after {event}, batch {batch}: {counts}"));
+            counts.ensure_all(State::Working).with_context(|| format!("after {event}, batch {batch}"))?;
+        }
+        anyhow::Ok(())
+    };
+    let move_address = || {
+        platform.wait_node_rules(true)?;
+        lab.all_nodes().iter().try_for_each(|node| platform.wait_relaying(node.name(), &addresses))?;
+        platform.wait_not_degraded()?;
+
+        let owner = platform.wait_owner(&address, DEFAULT_TIMEOUT)?;
+        lab.set_draining(&owner, true)?;
+        platform.wait_other_owner(&address, &owner)?;
+        lab.set_draining(&owner, false)
+    };
+    let roll_back = || roll_out(&platform, "Roll back", &RELEASE_0_7.kustomization(), RELEASE_0_7.commit);
+
+    hold_through("a move before the upgrade", &move_address)?;
+    hold_through("the upgrade", &|| upgrade(&platform))?;
+    hold_through("a move after the upgrade", &move_address)?;
+    hold_through("the rollback", &roll_back)?;
+    hold_through("a move after the rollback", &move_address)
 }
 
 fn routed_spec() -> Value {
