@@ -102,6 +102,14 @@ impl Facts<'_> {
     /// What could not be read, and whether one node has all operators.
     pub(super) fn notes(&self, cluster: &Cluster) -> Vec<String> {
         let mut notes = self.workloads.notes.clone();
+        let platform = self.protections.platform;
+        if platform.nodes().next().is_none() {
+            notes.push("the costs assume that every node is a worker: this account cannot list the Nodes".to_owned());
+        }
+        if !platform.shows_data_path() {
+            notes.push("the costs assume kube-proxy: this account cannot check the network plugin".to_owned());
+        }
+
         if let Some(node) = &cluster.node_with_all_operators
             && self.workloads.operator_nodes.len() > 1
             && cluster.schedulable.len() > 1
