@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use crds::speaker::MemberInterface;
 use gitops::Object;
 use operator_core::address::{ServiceFacts, ServiceKey};
+use operator_core::cluster::Node;
 
-use super::announcements::Node;
 use super::roles::Role;
 use super::values::is_within;
 use crate::repository::desired::Desired;
@@ -48,8 +49,8 @@ pub(super) struct Context<'a> {
     pub(super) matched: &'a BTreeSet<ServiceKey>,
     /// The Services that get no address under the old version; `None` if nothing was simulated.
     pub(super) waiting: Option<BTreeSet<&'a ServiceKey>>,
-    /// Empty if the nodes are unknown.
-    pub(super) nodes: &'a [Node],
+    /// Each Node with the interfaces that its speaker has reported. Empty if the nodes are unknown.
+    pub(super) nodes: &'a [(Node, Option<Vec<MemberInterface>>)],
 }
 
 impl Context<'_> {

@@ -98,7 +98,7 @@ pub(super) fn fill(
         }
         let nodes = world.nodes(&before);
         let waiting = Some(services::waiting(&before).collect());
-        let context = Context { old: &old, new: &new, live, matched: &matched, waiting, nodes: &nodes };
+        let context = Context { old: &old, new: &new, live, matched: &matched, waiting, nodes: &world.nodes };
         let stack = new.stack().map(|stack| gitops::Object::new(stack.document.clone()));
         let of_stack = stack.iter().flat_map(|stack| changes::of_stack(&context, stack, [&before, &after]));
         lines.extend(changes::of_objects(&context).into_iter().chain(of_stack).map(|it| rules::classify(&it)));

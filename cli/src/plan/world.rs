@@ -36,7 +36,7 @@ const RESOURCES: [&str; 6] =
 pub(super) struct World {
     pub(super) source: Source,
     /// Empty if the nodes are unknown.
-    nodes: Vec<(cluster::Node, Option<Vec<MemberInterface>>)>,
+    pub(super) nodes: Vec<(cluster::Node, Option<Vec<MemberInterface>>)>,
     pub(super) inputs: Inputs,
     /// The lbstack objects that users have written, and the ConfigMaps with the stack's values.
     written: Vec<Document>,

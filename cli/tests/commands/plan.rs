@@ -183,6 +183,21 @@ fn profile_in_place_of_its_switches_is_safe_and_a_new_preference_is_noted() {
 }
 
 #[test]
+fn new_drain_signal_is_disruptive_only_if_a_node_has_it() {
+    let clone = running("");
+    let node = "apiVersion: v1\nkind: Node\nmetadata: {name: one}\nspec: {taints: [{key: repair, effect: NoSchedule}]}";
+    clone.write("live.txt", &format!("{}---\n{node}", service("a", "")));
+    for (signal, code, text) in [
+        ("taints: [repair]", 3, "already cordoned or tainted"),
+        ("taints: [other]", 0, "Safe"),
+        ("cordon: true", 0, "Safe"),
+    ] {
+        clone.write("stack.yaml", &stack(&format!("{}, speakers: {{drainOn: {{{signal}}}}}", pool(1, 2))));
+        clone.run("plan --services live.txt").expect(code, &[text]);
+    }
+}
+
+#[test]
 fn api_server_address_is_safe_to_add_and_disruptive_to_change() {
     let clone = running("");
     let set = |fields: &str| clone.write("stack.yaml", &stack(&format!("{}, {fields}", pool(1, 2))));

@@ -6,7 +6,6 @@ use gitops::yaml::field::{follow, items};
 use gitops::{Object, helm};
 use operator_core::address::ServiceKey;
 use operator_core::address::input::request::sharing_key;
-use operator_core::reach::NodeState;
 use serde_json::{Value, json};
 
 use crate::plan::changes::Change;
@@ -105,14 +104,14 @@ pub(super) fn is_unselected(change: &Change<'_>) -> bool {
 
 /// Whether a known node has the cordon or the taint that the edit adds to `drainOn`.
 pub(super) fn drains_a_node(Change { context, values: [_, new], .. }: &Change<'_>) -> bool {
-    context.nodes.iter().any(|node| match new.as_str() {
+    context.nodes.iter().any(|(node, _)| match new.as_str() {
         Some(key) => node.taints.iter().any(|taint| taint.key == key),
-        None => node.state == NodeState::Leaving,
+        None => node.is_cordoned,
     })
 }
 
 pub(super) fn knows_nodes(Change { context, field, .. }: &Change<'_>) -> bool {
-    context.nodes.iter().any(|node| node.interfaces.is_some() || !field.contains("Interfaces"))
+    context.nodes.iter().any(|(_, interfaces)| interfaces.is_some() || !field.contains("Interfaces"))
 }
 
 /// Whether the simulation lacks the old version of a Service, or something that decides its address.
