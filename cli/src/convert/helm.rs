@@ -15,6 +15,8 @@ use super::source::{Field, Object, of_kind};
 use crate::repository::services::inferred::chart_of;
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
+/// Marks a HelmRelease that [`add_releases`] has made.
+const STAND_IN: &str = "standIn";
 const CHARTS: [&str; 5] = ["cilium", "kube-vip-cloud-provider", "kube-vip", "metallb", "purelb"];
 /// The kinds of MetalLB that a chart such as `metallb-config` lists in its values, under their plurals.
 const LISTED_KINDS: [(&str, &str); 6] = [
@@ -47,6 +49,7 @@ pub(super) fn add_releases(documents: &mut Vec<Document>, notes: &Notes) {
         documents.retain(|other| !other.kind().is_empty() || !used.contains(&file(other)));
         let mut release = document.value.clone();
         (release["apiVersion"], release["kind"]) = (format!("{FLUX_GROUP}/v2").into(), "HelmRelease".into());
+        release[STAND_IN] = true.into();
         // One umbrella chart may install two products.
         release["metadata"]["name"] = release["spec"]["chart"]["spec"]["chart"].clone();
         values.iter().for_each(|layer| merge(&mut release["spec"]["values"], &layer.value));
@@ -70,6 +73,11 @@ fn warn_of_missing_values(installer: &Object, release: &Entry) {
             }
         }
     }
+}
+
+/// Whether the object is a HelmRelease that only repeats what another installer in the input does.
+pub(super) fn is_stand_in(object: &Object) -> bool {
+    object.document.value[STAND_IN] == true
 }
 
 /// Whether the object is a HelmRelease whose values the converters read.

@@ -18,6 +18,7 @@ use super::notes::{COLD_START, Notes, Severity};
 use super::source::{Field, Object, of_kind};
 use super::{from_cluster, helm};
 use crate::output;
+use crate::repository::services::inferred::Maker;
 use crate::repository::services::{Inventory, Service};
 
 /// Requests in the other products' annotations, and lbstack's annotation for each.
@@ -59,6 +60,10 @@ impl LoadBalancer {
         self.service.facts.class.as_deref().unwrap_or_default()
     }
 
+    fn is_made_by(&self, maker: Maker) -> bool {
+        self.service.origin().is_some_and(|origin| origin.maker == maker)
+    }
+
     /// Whether the Service is, or may be, one that the old product serves.
     fn is_of_old_product(&self, draft: &Draft) -> bool {
         let class = self.class();
@@ -70,9 +75,8 @@ impl LoadBalancer {
 /// The load balancers of the input, as `plan` and `validate` find them.
 pub(super) fn load_balancers(objects: &[Object], releases: &[gitops::Object], notes: &Notes) -> Vec<LoadBalancer> {
     let mut all = gitops::Objects::from_iter(releases.iter().cloned());
-    // The old product's own objects and values name its class without making a Service.
-    for object in
-        objects.iter().filter(|object| !from_cluster::is_configuration(object) && !helm::is_known_release(object))
+    // The old product's own objects name its class without making a Service.
+    for object in objects.iter().filter(|object| !from_cluster::is_configuration(object) && !helm::is_stand_in(object))
     {
         if all.with_id(&object.document.id()).next().is_none() {
             all.push(gitops::Object::new(object.document.clone()));
@@ -93,8 +97,7 @@ pub(super) fn load_balancers(objects: &[Object], releases: &[gitops::Object], no
 /// Gives the stack the Services' class, and warns about annotations that must change.
 pub(super) fn adapt(load_balancers: &[LoadBalancer], objects: &[Object], draft: &mut Draft) {
     let ours: Vec<_> = load_balancers.iter().filter(|found| found.is_of_old_product(draft)).collect();
-    let classes: BTreeSet<_> = ours.iter().map(|found| found.class()).collect();
-    if let [only] = Vec::from_iter(classes)[..]
+    if let [only] = Vec::from_iter(classes(&ours))[..]
         && draft.class().is_empty()
     {
         draft.set("loadBalancerClass", only.into());
@@ -125,6 +128,20 @@ pub(super) fn adapt(load_balancers: &[LoadBalancer], objects: &[Object], draft: 
         );
     }
     objects.iter().filter(|object| !object.is("", "Service")).for_each(|object| nested_requests(&object.root()));
+}
+
+/// A Gateway never shows the class of its Service. It has none, unless a custom resource such as an `EnvoyProxy` sets one.
+fn classes<'a>(load_balancers: &[&'a LoadBalancer]) -> BTreeSet<&'a str> {
+    let gateways_have_class =
+        load_balancers.iter().any(|found| found.is_made_by(Maker::CustomResource) && !found.class().is_empty());
+
+    let mut classes = BTreeSet::new();
+    for found in load_balancers {
+        if !(gateways_have_class && found.is_made_by(Maker::Gateway)) {
+            classes.insert(found.class());
+        }
+    }
+    classes
 }
 
 /// Speakers learn of a Service from the API server, so they cannot announce it while the cluster waits for its address.

@@ -75,7 +75,13 @@ pub(crate) fn embeds_load_balancer(document: &Document) -> bool {
     document.group().contains('.')
         && !POLICY_GROUPS.contains(&document.group())
         && !is_applier(document)
-        && mentions_load_balancer(&document.value["spec"])
+        && (mentions_load_balancer(&document.value["spec"]) || has_section_with_class(&document.value["spec"]))
+}
+
+/// Whether a map below this one has a `loadBalancerClass`. Directly in a spec, that is the class which a product serves.
+fn has_section_with_class(value: &Value) -> bool {
+    let mut sections = value.as_object().into_iter().flat_map(|map| map.values());
+    sections.any(|section| section["loadBalancerClass"].is_string() || has_section_with_class(section))
 }
 
 /// Whether an object is a HelmRelease of lbstack's chart. `charts` names the OCIRepositories that hold the chart.

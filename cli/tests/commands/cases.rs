@@ -431,3 +431,36 @@ fn convert_counts_a_gateway_without_a_request_and_names_a_class_in_a_variable() 
         .run("convert .")
         .expect(0, &["the class is a variable"]);
 }
+
+#[test]
+fn convert_counts_the_ingress_in_ciliums_own_release() {
+    let clone = case("convert-class-in-values");
+    clone.edit("ingress.yaml", "chart: gateway", "chart: cilium");
+    clone.edit("ingress.yaml", "    service: ", "    ingressController:\n      enabled: true\n      service: ");
+    clone.run("convert .").expect(0, &["\n  loadBalancerClass: io.cilium/l2-announcer\n"]);
+}
+
+#[test]
+fn convert_takes_a_gateways_class_from_the_settings_of_its_controller() {
+    let clone = case("convert-class-in-values");
+    let class = "loadBalancerClass: io.cilium/l2-announcer";
+    let settings = format!("spec: {{provider: {{kubernetes: {{envoyService: {{{class}}}}}}}}}");
+    clone.write(
+        "proxy.yaml",
+        &crate::rules::manifest("gateway.envoyproxy.io/v1alpha1", "EnvoyProxy", "edge", &settings),
+    );
+    clone.write("gateway.yaml", &crate::rules::manifest("gateway.networking.k8s.io/v1", "Gateway", "edge", "spec: {}"));
+    clone.run("convert .").expect(0, &[&format!("\n  {class}\n")]).hides("the stack serves another class");
+    clone.write("ingress.yaml", "").run("convert .").expect(0, &[&format!("\n  {class}\n")]);
+}
+
+#[test]
+fn chart_is_named_by_its_source_in_another_namespace() {
+    let source = "spec: {url: 'oci://charts.example/traefik'}";
+    let source =
+        crate::rules::manifest("source.toolkit.fluxcd.io/v1", "OCIRepository", "edge, namespace: flux", source);
+    let release = "spec: {chartRef: {kind: OCIRepository, name: edge, namespace: flux}}";
+    let release = crate::rules::manifest("helm.toolkit.fluxcd.io/v2", "HelmRelease", "edge, namespace: web", release);
+    let clone = Checkout::with(&[("stack.yaml", &crate::stack(&crate::pool(1, 2))), ("source.yaml", &source)]);
+    clone.write("release.yaml", &release).run("plan --offline").expect(0, &["1 Service gains an address"]);
+}

@@ -32,16 +32,38 @@ const LOAD_BALANCER_CHARTS: [(&str, &str); 10] = [
 const TEMPLATE_WORDS: [&str; 4] = ["type: LoadBalancer", "default LoadBalancer", "kind: Gateway", "lbstack.dev/v1"];
 /// The fields with which Argo CD and Flux name a source.
 pub(crate) const APPLIER_WORDS: [&str; 2] = ["repoURL", "sourceRef"];
+
 /// The origin of a Service that has no manifest.
 #[derive(Clone, Debug)]
 pub(crate) struct Origin {
     /// The release, Gateway or custom resource.
     pub(crate) object: String,
+    pub(crate) maker: Maker,
     /// The path of the Service's values within it.
     pub(crate) field: String,
     /// The likely namespace and name. The key has the field as well, since one release may make several Services.
     pub(crate) name: String,
     pub(crate) owner: Owner,
+}
+
+/// The kind of object from which a Service is inferred.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Maker {
+    Release,
+    Gateway,
+    CustomResource,
+}
+
+impl Maker {
+    fn of(document: &Document) -> Self {
+        if is_any_release(document) {
+            Self::Release
+        } else if is_gateway(document) {
+            Self::Gateway
+        } else {
+            Self::CustomResource
+        }
+    }
 }
 
 /// An object that can make Services which have no manifest: a chart, a remote source, a Gateway or a custom resource.
@@ -145,7 +167,13 @@ fn infer(
 
     let place = values.place_of(&evidence).unwrap_or_else(|| document.place());
     let manifest = Document::at(&place, manifest);
-    let origin = Origin { object: document.qualified_title(), field: path, name: format!("{namespace}/{name}"), owner };
+    let origin = Origin {
+        object: document.qualified_title(),
+        maker: Maker::of(document),
+        field: path,
+        name: format!("{namespace}/{name}"),
+        owner,
+    };
     let service = Service {
         facts: facts.clone().unwrap_or_else(|_| manifest::identity(&manifest)),
         manifest,
@@ -190,7 +218,8 @@ pub(crate) fn owner_of(Object { document, opaque, .. }: &Object) -> Owner {
 
 /// The name of a release's chart. A `HelmChartConfig` of k3s is named after its chart.
 pub(crate) fn chart_of<'a>(release: &'a Document, entries: &'a Objects) -> &'a str {
-    let (spec, namespace) = (&release.value["spec"], release.namespace());
+    let spec = &release.value["spec"];
+    let namespace = spec["chartRef"]["namespace"].as_str().or(release.namespace());
     let source = spec["chartRef"]["name"].as_str().and_then(|name| entries.find("OCIRepository", name, namespace));
     let url = source.map_or(&Value::Null, |source| &source.document.value["spec"]["url"]);
     let chart = [&spec["chart"]["spec"]["chart"], url, &spec["chartRef"]["name"], &spec["chart"]];
