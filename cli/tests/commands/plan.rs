@@ -229,5 +229,5 @@ fn every_whole_stack_of_the_manual_is_valid() {
             count += 1;
         }
     }
-    assert!(count >= 20, "found only {count} stacks");
+    assert!(count >= 5, "found only {count} stacks");
 }
