@@ -292,4 +292,10 @@ mod long {
             "drain:0+7s-firewall:1@1350 cordon:1+long-unplug:0@7679 commit:35993+unplug:2@10418",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn returned_node_takes_no_address_for_a_pod_that_its_proxy_has_missed() {
+        replay(700_844, "nodes:3 servers:0 recommended lan-cluster:1", "cordon:2 reboot:1+unplug:0@289");
+    }
 }

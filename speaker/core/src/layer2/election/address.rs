@@ -253,7 +253,8 @@ impl<'a, 'c> Ballot<'a, 'c> {
     fn precedence(&self, candidate: &Candidate<'_>) -> Precedence {
         let Candidate { ref node, is_fallback, weight, ticket } = *candidate;
         let preference = self.preference(candidate);
-        let stays_with_pods = || self.affinity.is_some() && affinity::stays_on(self.holding, node);
+        let stays_with_pods =
+            || self.affinity.is_some_and(|affinity| affinity.stays_on(self.holding, node, self.current_owner));
         let owns_or_preempts =
             |owner| owner == node.name || self.preempts_above.is_some_and(|limit| preference > limit);
         Precedence {

@@ -49,6 +49,22 @@ impl<'a> Affinity<'a> {
             && holding.services().all(|service| service.is_tcp_only() && !service.probing.is_pinned)
     }
 
+    /// Whether a node that defers to others makes an exception for this address.
+    ///
+    /// A node in hold-down only keeps the address. It takes none from another owner, because its service proxy may not
+    /// know the pod yet. Only the node itself can tell that it has seen the pod start.
+    pub(super) fn stays_on(self, holding: &Holding<'_>, node: &NodeState<'_>, owner: Option<&NodeName>) -> bool {
+        if !holding.has_all_pods_on(node.name) {
+            return false;
+        }
+        if node.is_draining() {
+            return node.awaits_eviction();
+        }
+
+        let has_seen_pod_start = *node.name == self.view.node && self.view.unused.contains(&holding.address);
+        owner.is_none_or(|owner| owner == node.name) || has_seen_pod_start
+    }
+
     /// The node that has all pods and has just gone down, unless another node has the address. A takeover would serve
     /// nobody, and would give each flow a new source when the node returns.
     pub(super) fn absent_owner<'h>(self, holding: &Holding<'h>) -> Option<&'h NodeName> {
@@ -74,9 +90,4 @@ pub(super) fn services_on(holding: &Holding<'_>, node: &NodeName) -> usize {
     } else {
         all().filter(|endpoints| endpoints.are_unready_on(node)).count()
     }
-}
-
-/// Whether a node that defers to others makes an exception for this address.
-pub(super) fn stays_on(holding: &Holding<'_>, node: &NodeState<'_>) -> bool {
-    (!node.is_draining() || node.awaits_eviction()) && holding.has_all_pods_on(node.name)
 }
