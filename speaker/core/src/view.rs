@@ -77,6 +77,8 @@ pub struct View {
     pub answering: BTreeMap<IpAddr, NodeName>,
     /// The addresses that have no flows yet, because their first pod has only just begun to serve.
     pub unused: BTreeSet<IpAddr>,
+    /// The addresses that this node has been yielding for seconds, although it was elected.
+    pub yielded: BTreeSet<IpAddr>,
     /// See [`crate::nodes::failures::Outages::awaited`].
     pub awaited: BTreeMap<NodeName, Wait>,
     /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.

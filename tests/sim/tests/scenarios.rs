@@ -298,4 +298,14 @@ mod long {
     fn returned_node_takes_no_address_for_a_pod_that_its_proxy_has_missed() {
         replay(700_844, "nodes:3 servers:0 recommended lan-cluster:1", "cordon:2 reboot:1+unplug:0@289");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn preemption_that_the_owner_has_undone_starts_again() {
+        replay(
+            701_530,
+            "nodes:3 servers:3 production lan-local:2 lan-cluster:1 lan-cluster:1 lan-local:1 lan-cluster:2 lan-cluster-udp:1 lan-cluster:1",
+            "",
+        );
+    }
 }

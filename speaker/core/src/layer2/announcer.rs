@@ -53,7 +53,7 @@ const EVENT_BATCH: Duration = Duration::from_millis(10);
 /// Everything that this node can observe at one moment.
 #[derive(Debug)]
 pub struct Observation<'a> {
-    /// The cluster. The announcer fills in `members`, `own_fault`, `answering` and `unused`.
+    /// The cluster. The announcer fills in `members`, `own_fault`, `answering`, `unused` and `yielded`.
     pub view: View,
     /// The speakers, as the API server shows them.
     pub speakers: &'a Speakers,
@@ -235,12 +235,17 @@ impl Announcer {
         let due = self.ownership.take_due(changes.is_full, now);
         let addresses = &changes.and(due).addresses;
         observation.view.answering = self.ownership.current_owners(&observation.view, addresses);
+        observation.view.yielded = self.ownership.yielded(addresses);
         observation.view.unused = self.unused.handle_view(&observation.view, speakers, addresses, now);
 
         let (view, previous) = (&observation.view, self.emitted.announcements.take());
         self.emitted.elected.elect(view, addresses);
         let (elected, reported) = (&self.emitted.elected, &previous.clone().unwrap_or_default());
         self.ownership.handle_election(&Election { view, addresses, elected, reported, owners_unverified }, now);
+        // A preemption that has failed starts again in the next election.
+        if view.yielded.iter().any(|address| !elected.announces(*address)) {
+            self.batch_ends = Some(now + EVENT_BATCH);
+        }
         self.update_plan(&observation, addresses, &silent_on, now);
 
         let emitted = &mut self.emitted;

@@ -161,6 +161,13 @@ impl Ownership {
         addresses.iter().filter_map(|address| Some((*address, node(*address)?.clone()))).collect()
     }
 
+    /// Computes [`View::yielded`] for these addresses.
+    #[must_use]
+    pub fn yielded(&self, addresses: &[IpAddr]) -> BTreeSet<IpAddr> {
+        let is_yielded = |address: &IpAddr| self.states.get(*address).is_some_and(State::has_long_yielded);
+        addresses.iter().copied().filter(is_yielded).collect()
+    }
+
     /// Starts, ends and times out probes after an election.
     pub fn handle_election(&mut self, election: &Election<'_>, now: Instant) {
         let Election { view, addresses, elected, reported, owners_unverified } = *election;

@@ -198,7 +198,13 @@ impl<'a, 'c> Ballot<'a, 'c> {
             return None;
         }
 
-        let mut limit = self.preference(self.candidates.get(self.current_owner?)?);
+        // An owner that has taken the address back waits for a new announcement, which a yielding node never sends.
+        let owner = self.current_owner?;
+        if view.yielded.contains(&self.holding.address) && self.holding.is_reported_on(owner) {
+            return None;
+        }
+
+        let mut limit = self.preference(self.candidates.get(owner)?);
         let may_follow_pods = !self.is_local && self.affinity.is_some_and(|affinity| affinity.may_move(self.holding));
         if !may_follow_pods {
             limit.services_with_pod = usize::MAX;

@@ -230,6 +230,10 @@ impl State {
         self.yielded.map(|yielded| owned_by(yielded.to, yielded.reason())).or(probed)
     }
 
+    pub(super) fn has_long_yielded(&self) -> bool {
+        self.yielded.is_some_and(|yielded| yielded.is_lasting)
+    }
+
     pub(super) fn answering_member(&self) -> Option<Mac> {
         if let Probe::Answered { by } = self.owner_probe { Some(by) } else { None }
     }
