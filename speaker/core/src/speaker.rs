@@ -100,6 +100,7 @@ impl Speaker {
                 self.agenda.request(Stage::Health, self.health.poll_timeout());
             }
             Stage::Election => {
+                self.detect_stall(now);
                 let members_have_changed = self.elect(now);
                 if members_have_changed {
                     self.agenda.request(Stage::Routes, now);
@@ -234,6 +235,7 @@ impl Speaker {
         let is_due = |timeout: Option<Instant>| timeout.is_some_and(|timeout| timeout <= now);
 
         if self.next_tick <= now {
+            self.detect_stall(now);
             self.next_tick = now + TICK;
             self.outputs.push_back(Output::Tick(self.history()));
             self.announcer.handle_timeout(now);
@@ -263,6 +265,13 @@ impl Speaker {
     /// The next effect. Drain to `None` after each other call.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
+    }
+
+    /// A process that has missed a whole tick has stalled, unless it is still waiting for its first observation.
+    fn detect_stall(&mut self, now: Instant) {
+        if self.known.elected.is_some() && self.next_tick + TICK <= now {
+            self.announcer.handle_stall(now);
+        }
     }
 
     /// Acts on the first observation. A node relays open connections before it announces anything.

@@ -308,4 +308,10 @@ mod long {
             "",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn one_of_two_nodes_probes_after_a_hang() {
+        replay(701_083, "nodes:2 servers:1 recommended lan-local:2", "cordon:0 +long-hang:1@805");
+    }
 }

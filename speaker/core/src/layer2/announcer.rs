@@ -276,6 +276,11 @@ impl Announcer {
         self.throttled_until = now + THROTTLE.after(cost);
     }
 
+    /// Takes the end of a stall. The watches lag behind the cluster then, so this node probes before it takes an address.
+    pub fn handle_stall(&mut self, now: Instant) {
+        self.link_ups.handle_stall(now);
+    }
+
     /// Takes an event from the responder of an interface.
     pub fn handle_event(&mut self, interface: &InterfaceName, event: &responder::Output, now: Instant) {
         let needs_election = match self.ownership.handle_event(event, now) {

@@ -65,7 +65,12 @@ impl LinkUps {
         self.connected = Some(connected);
     }
 
-    /// Whether a link came up within [`LINK_UP_PERIOD`] of the last observation.
+    /// A stall cuts this speaker off as a lost carrier does.
+    pub(super) fn handle_stall(&mut self, now: Instant) {
+        self.recent_until = Some(now + LINK_UP_PERIOD);
+    }
+
+    /// Whether a link came up, or a stall ended, within [`LINK_UP_PERIOD`] of the last observation.
     pub(super) fn is_recent(&self) -> bool {
         self.recent_until.is_some()
     }
