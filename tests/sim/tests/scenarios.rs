@@ -314,4 +314,14 @@ mod long {
     fn one_of_two_nodes_probes_after_a_hang() {
         replay(701_083, "nodes:2 servers:1 recommended lan-local:2", "cordon:0 +long-hang:1@805");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn hung_nodes_pods_stay_avoided_while_a_third_node_joins() {
+        replay(
+            700_625,
+            "nodes:3 servers:1 production api-server lan-cluster:3 lan-cluster:1 lan-cluster-shared:1 lan-cluster:3",
+            "reboot:2+hang:1@11996",
+        );
+    }
 }

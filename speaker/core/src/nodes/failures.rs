@@ -22,6 +22,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// After a boot, the EndpointSlices can list the node's previous pods until shortly after its speaker is back and
 /// reports no fault.
 const RETURN_TIME: Duration = Duration::from_secs(10);
+/// A node counts as hung for this long after its speaker seems to be back. A node that joins makes a lost member count
+/// as alive for a moment, and only the second check would then find the hang again.
+const HANG_RECOVERY_TIME: Duration = Duration::from_secs(2);
 /// How long the pods of a booted node stay avoided after its kubelet answers, unless its speaker returns. That kubelet
 /// may first have to start the only API server.
 pub(crate) const BOOT_TIME: Duration = Duration::from_secs(120);
@@ -111,6 +114,7 @@ pub struct NodeFailures {
     addresses: BTreeMap<NodeName, IpAddr>,
     suspects: BTreeMap<NodeName, Suspect>,
     returning_until: BTreeMap<NodeName, Instant>,
+    hung_until: BTreeMap<NodeName, Instant>,
     awaited_until: BTreeMap<NodeName, Instant>,
     taken_out: Vec<NodeName>,
     shutting_down: Vec<NodeName>,
@@ -130,6 +134,8 @@ impl NodeFailures {
         for (node, suspect) in self.suspects.extract_if(.., |node, _| !down.contains_key(node)) {
             if suspect.failures > 1 || self.returning_until.contains_key(&node) {
                 self.returning_until.insert(node, now + RETURN_TIME);
+            } else if suspect.is_hung {
+                self.hung_until.insert(node, now + HANG_RECOVERY_TIME);
             }
         }
         for (node, &address) in down {
@@ -145,6 +151,7 @@ impl NodeFailures {
         }
         self.awaited_until.retain(|_, until| now < *until);
         self.returning_until.retain(|_, until| now < *until);
+        self.hung_until.retain(|_, until| now < *until);
         self.taken_out = view.taken_out.keys().filter(|node| **node != view.node).cloned().collect();
 
         let shutting_down = view.nodes.iter().filter(|(name, node)| node.is_shutting_down && **name != view.node);
@@ -188,7 +195,10 @@ impl NodeFailures {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
         let checks = self.suspects.values().map(|suspect| suspect.due);
-        let waits = self.returning_until.values().chain(self.awaited_until.values()).copied();
+        let waits = [&self.returning_until, &self.hung_until, &self.awaited_until]
+            .into_iter()
+            .flat_map(BTreeMap::values)
+            .copied();
         checks.chain(waits).chain(self.stale_sessions.poll_timeout()).min()
     }
 
@@ -221,6 +231,7 @@ impl NodeFailures {
         };
 
         self.shutting_down.iter().for_each(|node| note(node, Failure::ShuttingDown));
+        self.hung_until.keys().for_each(|node| note(node, Failure::Hung));
         self.returning_until.keys().for_each(|node| note(node, Failure::Returning));
         self.taken_out.iter().for_each(|node| note(node, Failure::TakenOut));
         for (node, suspect) in &self.suspects {
