@@ -43,7 +43,10 @@ impl Prediction {
     }
 
     fn new(cluster: &Cluster, event: Event, node: NodeId) -> Self {
-        let facts = cluster_facts(cluster);
+        // The manual says that the costs leave this pause out.
+        let mut facts = cluster_facts(cluster);
+        facts.marks_pods &= !cluster.nodes[node].is_in_marking_pause(cluster.now);
+
         let loss = |service| Forecast::new(&facts, &service_facts(cluster, service)).loss(event, node::name(node));
         Self {
             node,

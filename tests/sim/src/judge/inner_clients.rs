@@ -19,6 +19,7 @@ pub(super) fn check(cluster: &Cluster, events: &Events) -> Option<Finding> {
 
     let can_mark = cluster.api.nodes.len() > 2
         && !cluster.nodes[dead].is_server
+        && !cluster.nodes[dead].is_in_marking_pause(fault.from)
         && cluster.pods_of(Workload::Operator).any(|pod| pod.node != dead);
     for service in cluster.services.iter().filter(|service| service.workload != Workload::ApiServer) {
         let mut ready = cluster.api.endpoints(service.workload).iter().filter(|pod| pod.is_ready());

@@ -103,6 +103,9 @@ impl Cluster {
             };
             let is_full_sync = || (self.now - self.step_began).as_millis() % STATUS_SYNC.as_millis() < TICK.as_millis();
             if status != pod.reported || (status != pod.status && is_full_sync()) {
+                if pod.status.is_marked && pod.status.container == status.container {
+                    self.nodes[node].false_alarms.push(self.now);
+                }
                 pod.status = status;
                 pod.reported = status;
                 self.api.workload_version += 1;

@@ -16,6 +16,8 @@ pub(crate) type NodeId = usize;
 /// The times from a boot until these programs answer.
 const KUBELET_START: Duration = Duration::from_secs(1);
 pub(crate) const API_SERVER_START: Duration = Duration::from_secs(5);
+/// The operator learns of a false alarm within this time.
+const FALSE_ALARM_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(crate) struct Node {
@@ -36,6 +38,8 @@ pub(crate) struct Node {
     /// The open connections that this node has translated, by the client's address and port.
     pub(crate) conntrack: BTreeMap<SocketAddr, Translation>,
     pub(crate) started_containers: u16,
+    /// When its kubelet has made a marked pod ready again that had kept running.
+    pub(crate) false_alarms: Vec<Instant>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -63,6 +67,20 @@ impl Node {
 
     pub(crate) fn runs_api_server(&self, now: Instant) -> bool {
         self.is_server && !self.is_shutting_down && self.booted_at.is_some_and(|boot| boot + API_SERVER_START <= now)
+    }
+
+    /// Whether docs/reference/timers.md lets marking pause at this time: for a minute after the first false alarm, and
+    /// twice as long after each further one, up to an hour.
+    pub(crate) fn is_in_marking_pause(&self, time: Instant) -> bool {
+        let mut pause = Duration::from_secs(30);
+        let mut end = None;
+        for alarm in &self.false_alarms {
+            if end.is_none_or(|end| end < *alarm) {
+                pause = (2 * pause).min(Duration::from_hours(1));
+                end = Some(*alarm + pause + FALSE_ALARM_DELAY);
+            }
+        }
+        end.is_some_and(|end| time < end)
     }
 
     pub(super) fn lose_power(&mut self) {
