@@ -39,14 +39,15 @@ pub(crate) const HEADLINE: [Repeated; 4] = [
 ];
 
 /// The figures of `docs/operate/performance.md`, each with its reference.
-pub(crate) const SUMMARY: [(Repeated, Repeated); 9] = [
+pub(crate) const SUMMARY: [(Repeated, Repeated); 10] = [
     (LAYER2_OUTAGE, ("keepalived", "keepalived_ms")),
     (("the same on Cilium", "on_cilium_ms"), ("Cilium's own L2 announcements", "cilium_l2_ms")),
     (
         ("BGP: until the router drops that node, with `fastFailover.routes`", "no_bfd_failover_ms"),
         ("BFD at 50 ms × 3", "bfd_failover_ms"),
     ),
-    (("the speed of an upload to a Service, with `Production`", "upload_throughput_ratio"), ERROR),
+    (("the speed of an IPv4 upload to a Service, with `Production`", "upload_throughput_ratio"), ERROR),
+    (("the same in IPv6", "upload_ipv6_throughput_ratio"), ERROR),
     (("the speed from pod to pod, with `Production`", "pod_to_pod_throughput_ratio"), ERROR),
     (("the same with `Recommended`", "pod_to_pod_recommended_throughput_ratio"), ERROR),
     (SPEAKER_MEMORY, ("with 1,000", "speaker_1k_mib")),
