@@ -109,7 +109,7 @@ async fn membership_overrides_the_api_server() {
         own: Arc::clone(&own),
         ..MembershipSnapshot::default()
     };
-    time::advance(Duration::from_secs(600)).await;
+    time::sleep(Duration::from_secs(600)).await;
     world.membership.send_replace(MembershipState::Running(Arc::new(gossip(Liveness::Dead))));
     let dead = world.plan().await;
     assert_eq!(answered(&dead), 10);
