@@ -24,7 +24,7 @@ const NOT_BUILT: [&str; 6] =
     ["argo-helm-parameters", "flux-variable-dash", "gateway-", "helm-", "sops-", "validate-password-space"];
 
 /// The quick test takes every so many mutations. A prime does not keep step with the fields of similar objects.
-const SAMPLE_STEP: usize = 53;
+const SAMPLE_STEP: usize = 37;
 
 struct Mutation {
     description: String,
