@@ -141,9 +141,11 @@ pub(crate) fn installation(objects: &[Object]) -> BTreeSet<usize> {
     (0..objects.len()).filter(|position| is_part(&objects[*position])).collect()
 }
 
-/// Whether an object has a template of pods that keep running, as a Deployment does.
+/// Whether an object has a template of pods that keep running, as a Deployment does. Any custom resource may be such a kind.
 pub(crate) fn is_workload(document: &Document) -> bool {
-    document.value["spec"]["template"]["metadata"]["labels"].is_object() && document.group() != "batch"
+    let runs_pods = document.group().contains('.')
+        || ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController"].contains(&document.kind());
+    runs_pods && document.value["spec"]["template"]["metadata"]["labels"].is_object()
 }
 
 /// Whether an object is part of lbstack's installation: its CRDs, operator, RBAC and policies, or their remote source.
