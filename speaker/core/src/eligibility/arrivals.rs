@@ -5,8 +5,9 @@
 //! waits for [`PROGRAMMING_TIME`] if it cannot connect. Speakers get their answers at slightly different times, which a
 //! layer-2 handover and the overlap of routes cover.
 //!
-//! The endpoints that a Service has when it is first seen do not count as new. `Cluster` Services are not tracked,
-//! because any node forwards to any of their endpoints.
+//! The endpoints that a Service has when it is first seen do not count as new, except [for the routes of a node that may
+//! have just booted](Arrivals::handle_start). `Cluster` Services are not tracked, because any node forwards to any of
+//! their endpoints.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -53,6 +54,8 @@ pub enum Health {
 struct Arrival {
     since: Instant,
     proxy: Proxy,
+    /// Whether the other speakers see this arrival too. The election may use only facts that all speakers share.
+    is_shared: bool,
 }
 
 /// What is known of the service proxy on the node of an [`Arrival`].
@@ -77,6 +80,17 @@ pub struct Arrivals {
 }
 
 impl Arrivals {
+    /// Takes the first Services of a speaker that replaces no other. Its own node's endpoints count as new for its
+    /// routes, because they may have become ready a moment ago, as they do after a boot.
+    pub fn handle_start(&mut self, services: &Services, own: &NodeName, now: Instant) {
+        for service in services.iter().filter(|service| service.traffic_policy == TrafficPolicy::Local) {
+            if families(service).any(|endpoints| endpoints.on(own)) {
+                let arrival = Arrival { since: now, proxy: Proxy::Unknown, is_shared: false };
+                self.new.insert(service.name.clone(), BTreeMap::from([(own.clone(), arrival)]));
+            }
+        }
+    }
+
     /// Takes the latest Services.
     pub fn handle_services(&mut self, services: &Services, now: Instant) {
         let previous = std::mem::replace(&mut self.known, services.clone());
@@ -127,17 +141,23 @@ impl Arrivals {
         })
     }
 
-    /// The nodes that have just gained an endpoint.
+    /// The nodes that have just gained an endpoint, for the election.
     #[must_use]
     pub fn nodes(&self) -> Arriving {
-        names(&self.new)
+        let mut nodes = Arriving::new();
+        for (service, arrivals) in &self.new {
+            for (node, _) in arrivals.iter().filter(|(_, arrival)| arrival.is_shared) {
+                nodes.entry(service.clone()).or_default().push(node.clone());
+            }
+        }
+        nodes
     }
 
     /// The same for the routes of the node `own`, for which other nodes arrive a little later. A node that takes an
     /// address over then starts before the previous one stops, although the two do not hear each other.
     #[must_use]
     pub fn nodes_for_routes(&self, own: &NodeName) -> Arriving {
-        let mut nodes = self.nodes();
+        let mut nodes = names(&self.new);
         for (service, node, _) in self.overlapping.iter().filter(|(_, node, _)| node != own) {
             nodes.entry(service.clone()).or_default().push(node.clone());
         }
@@ -177,12 +197,13 @@ impl Arrivals {
             had.terminating().iter().filter(|node| has.on(node) && !has.terminating().contains(node)).cloned()
         });
         let new = self.new.entry(service.name.clone()).or_default();
-        new.extend(
-            gained(Endpoints::nodes).chain(replaced).map(|node| (node, Arrival { since: now, proxy: Proxy::Unknown })),
-        );
+        for node in gained(Endpoints::nodes).chain(replaced) {
+            new.insert(node, Arrival { since: now, proxy: Proxy::Unknown, is_shared: true });
+        }
         let Some(first) = new.values().map(|arrival| arrival.since).min() else { return };
         // If all nodes are new, their timers end together. Otherwise the address would move as each one ends.
-        if families(service).flat_map(Endpoints::nodes).all(|node| new.contains_key(node)) {
+        let is_new = |node| new.get(node).is_some_and(|arrival| arrival.is_shared);
+        if families(service).flat_map(Endpoints::nodes).all(is_new) {
             new.values_mut().for_each(|arrival| arrival.since = first);
         }
         let departing = gained(Endpoints::terminating).map(|node| (node, now + PROGRAMMING_TIME));

@@ -105,6 +105,9 @@ impl HealthMonitor {
             // The waits after a boot count from here, because the first observation can take minutes.
             self.fitness = Fitness::new(now);
             self.own_check = OwnCheck::Due { at: now };
+            if !self.has_predecessor {
+                self.arrivals.handle_start(&observed.view.services, &observed.view.node, now);
+            }
         }
 
         let view = &observed.view;

@@ -55,6 +55,21 @@ fn overlap_makes_other_nodes_arrive_later_than_this_one() {
 }
 
 #[test]
+fn own_endpoints_of_a_starting_speaker_are_new_only_for_its_routes() {
+    let (mut arrivals, start, own) = (Arrivals::default(), epoch(), NodeName::from("b"));
+    let services = service(TrafficPolicy::Local, &["a", "b"]);
+    arrivals.handle_start(&services, &own, start);
+    arrivals.handle_services(&services, start);
+    assert_eq!(arriving(&arrivals).len(), 0);
+    assert_eq!(arrivals.nodes_for_routes(&own)[&ServiceName::new("web", "shop")], ["b".into()]);
+
+    let check = arrivals.checks().next().unwrap();
+    arrivals.handle_health(&check, Health::Programmed, start);
+    arrivals.handle_services(&services, start);
+    assert!(arrivals.nodes_for_routes(&own).is_empty());
+}
+
+#[test]
 fn cluster_services_are_not_tracked() {
     let (mut arrivals, start) = (Arrivals::default(), epoch());
     for nodes in [&["a"][..], &["a", "b"]] {
