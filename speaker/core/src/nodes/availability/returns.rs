@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use crate::membership::message::Incarnation;
 use crate::view::{HoldDownScope, NodeName, Return};
 
 /// The time between two batches. It is long enough for one handover to finish before the next begins.
@@ -18,9 +19,20 @@ pub(super) struct Returns {
     holding: BTreeMap<NodeName, HoldDownScope>,
     /// The end of each node's hold-down, and the addresses that it may take by now.
     returning: BTreeMap<NodeName, (Instant, Return)>,
+    incarnations: BTreeMap<NodeName, Incarnation>,
 }
 
 impl Returns {
+    /// Takes the incarnations of the other members. A new one ends all returns: a speaker that has just started knows of
+    /// none, and would stop answering for addresses that the returning node has yet to take.
+    pub(super) fn handle_members(&mut self, incarnations: BTreeMap<NodeName, Incarnation>) {
+        let is_new = |(node, incarnation)| self.incarnations.get(node) != Some(incarnation);
+        if incarnations.iter().any(is_new) {
+            self.returning.clear();
+        }
+        self.incarnations = incarnations;
+    }
+
     /// Takes the complete set of nodes that are in a hold-down now.
     pub(super) fn handle_holding(&mut self, holding: BTreeMap<NodeName, HoldDownScope>, now: Instant) {
         let ended = std::mem::take(&mut self.holding).into_iter().filter(|(node, _)| !holding.contains_key(node));

@@ -39,6 +39,20 @@ fn a_node_that_holds_down_again_takes_nothing() {
 }
 
 #[test]
+fn new_speaker_on_another_node_ends_the_return() {
+    let (mut returns, start) = (Returns::default(), epoch());
+    let members = |incarnation| BTreeMap::from([("a".into(), Incarnation(1)), ("b".into(), Incarnation(incarnation))]);
+    returns.handle_members(members(1));
+    returns.handle_holding(all(["a"]), start);
+    returns.handle_holding(all([]), start);
+
+    returns.handle_members(members(1));
+    assert_eq!(returns.allowed().len(), 1);
+    returns.handle_members(members(2));
+    assert_eq!((returns.allowed(), returns.poll_timeout()), (BTreeMap::new(), None));
+}
+
+#[test]
 fn batches_are_about_equal_in_size() {
     let addresses = || (0..1_200).map(|number| IpAddr::V4(Ipv4Addr::from(0x0a00_0000 + number)));
     let sizes: Vec<_> =
