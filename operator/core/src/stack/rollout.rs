@@ -133,7 +133,9 @@ fn wave_size(turns: &Turns, nodes: &[Participant], live: &[&Participant]) -> usi
         }
     }
     // A node died with its session down, and the settings may be the cause. The last connected node does not try them.
-    let connected = live.iter().filter(|node| node.has(Progress::Waiting) || node.has(Progress::Working)).count();
+    // A drained node is no substitute for it, because it is about to be shut down.
+    let serving = live.iter().filter(|node| node.is_counted);
+    let connected = serving.filter(|node| node.has(Progress::Waiting) || node.has(Progress::Working)).count();
     passed.len().max(usize::from(!has_failure || connected > 1))
 }
 

@@ -174,6 +174,18 @@ fn node_that_dies_during_its_reset_blocks_only_a_sole_survivor() {
 }
 
 #[test]
+fn last_undrained_node_does_not_try_the_settings_of_a_dead_one() {
+    let mut cluster = Cluster::of(3);
+    cluster.nodes[2].is_counted = false;
+    assert_eq!(cluster.wave(Failing), [0]);
+    cluster.kill(0);
+    assert!(cluster.wave(Working).is_empty());
+
+    cluster.nodes[2].is_counted = true;
+    assert_eq!(cluster.wave(Working), [1]);
+}
+
+#[test]
 fn router_whose_nodes_each_have_a_peer_starts_with_one_node() {
     let mut cluster = Cluster::of(4);
     cluster.split(1);
