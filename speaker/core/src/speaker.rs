@@ -348,6 +348,8 @@ impl Speaker {
         let outages = self.failures.outages();
         if outages.failed != self.known.outages.failed {
             self.outputs.push_back(Output::FailedNodes(outages.failed.clone()));
+            // A successor may take over within this second, and must inherit the failure.
+            self.next_tick = self.next_tick.min(now);
         }
         if outages.awaited != self.known.outages.awaited {
             self.agenda.request(Stage::Election, now);

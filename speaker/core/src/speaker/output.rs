@@ -10,7 +10,7 @@ use crate::reachability::Segment;
 /// An effect of a speaker.
 #[derive(Debug)]
 pub enum Output {
-    /// The speaker runs. This comes once a second, with the history to offer to a successor.
+    /// The speaker runs. This comes at least once a second, with the history to offer to a successor.
     Tick(NodeHistory),
     /// Ask health ports, and pass their answers as [`Input::Health`](super::Input::Health).
     Health(health::Request),
