@@ -46,7 +46,7 @@ use exchange::{Reply, Schedule};
 use output::Outputs;
 use suspicions::{Cause, Step};
 use table::{Comparison, Table};
-use wire::{BUCKETS, Digest, Entry, SyncPacket};
+use wire::{BUCKETS, DIGEST_STAMPS, Digest, Entry, SyncPacket};
 
 /// The longest entry that fits into every foca datagram, whose other contents may take 149 bytes. foca would queue a
 /// longer one forever, so each node that learns it pushes it to a few members instead.
@@ -225,7 +225,7 @@ impl Gossip {
                 self.schedule.speed_up(now);
             }
             self.schedule.begun(self.rng.random(), now);
-            self.begin_exchange();
+            self.begin_exchange(now);
         }
     }
 
@@ -365,10 +365,19 @@ impl Gossip {
         absent
     }
 
-    fn begin_exchange(&mut self) {
-        for to in self.random_members(1) {
-            let sums = self.shared.table.sums();
-            self.send_packet(to, &SyncPacket::Sums(sums));
+    fn begin_exchange(&mut self, now: Instant) {
+        let Some(to) = self.random_members(1).pop() else { return };
+        let sums = self.shared.table.sums();
+        self.send_packet(to, &SyncPacket::Sums(sums));
+
+        // A seed that is still unknown after the join may have left before this node started. The sums omit such a
+        // member, and the API server can list its pod as ready for most of a minute.
+        if self.fast_join_until <= now {
+            let unknown = self.seeds.keys().copied().filter(|node| self.shared.table.get(*node).is_none());
+            let wanted = unknown.sample(&mut self.rng, DIGEST_STAMPS);
+            if !wanted.is_empty() {
+                self.send_packet(to, &SyncPacket::Want(wanted));
+            }
         }
     }
 
@@ -526,6 +535,7 @@ impl Gossip {
                 }
             }
             Entry::Down(identity) if *identity == self.identity() => self.refute(identity, now),
+            Entry::Down(identity) if self.is_unknown_seed(identity) => self.note_down(*identity, now),
             Entry::Down(identity) => {
                 self.check_own_identity(identity, now);
                 self.suspect(identity, now);
@@ -557,6 +567,18 @@ impl Gossip {
                 false
             }
         }
+    }
+
+    fn is_unknown_seed(&self, identity: &Identity) -> bool {
+        self.seeds.contains_key(&identity.node()) && self.shared.table.compare(identity) == Comparison::Unknown
+    }
+
+    /// Adds a member that went down before this node knew it. foca stores such a member without a notification.
+    fn note_down(&mut self, identity: Identity, now: Instant) {
+        let member = foca::Member::down(identity);
+        self.with_foca(now, |foca, effects| foca.apply_many(std::iter::once(member), false, effects));
+        self.shared.table.note(identity, State::Down { since: now });
+        self.shared.outputs.changed(identity.node(), Change::Down(identity.incarnation()));
     }
 
     /// Suspects a member that another node reports down. The report may stem from a partition that has healed.

@@ -12,7 +12,7 @@
 //!
 //! Equal tables cost one datagram per round. A round has at most [`MAX_DIGESTS`] digests, and so 88 records each way:
 //! 30 datagrams at 300 bytes per record, which a default socket buffer holds. The sums cover only members that are up;
-//! otherwise nodes would pass dead members back and forth forever.
+//! otherwise nodes would pass dead members back and forth forever. A node asks for an unknown seed by name instead.
 
 use std::time::{Duration, Instant};
 

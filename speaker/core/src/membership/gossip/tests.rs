@@ -153,6 +153,22 @@ fn node_without_members_contacts_seeds_until_one_replies() {
 }
 
 #[test]
+fn newcomer_learns_that_a_seed_has_left_before_its_start() {
+    let (now, seed) = (epoch(), seed("n9", 9));
+    let left = Identity::new(NodeId::of(&seed.node), Incarnation(3), 9, seed.address);
+    let mut speaker = speaker_among(&[identity(2)], now);
+    speaker.handle_seeds(&[seed], now);
+
+    let request = (identity(2).address(), SyncPacket::Want(vec![left.node()]));
+    assert!(packets(&run(&mut speaker, now, SECOND)).contains(&request));
+
+    let answer = SyncPacket::Entries(vec![Entry::Down(left), Entry::Down(identity(7))]);
+    hear_packet(&mut speaker, &answer, now + SECOND);
+    assert_eq!(changes(&drain(&mut speaker)), [(left.node(), Change::Down(Incarnation(3)))]);
+    assert!(!packets(&run(&mut speaker, now + SECOND, SECOND)).contains(&request));
+}
+
+#[test]
 fn a_newcomer_asks_a_member_for_what_it_lacks_at_once() {
     let now = epoch();
     let mut speaker = speaker(now);
