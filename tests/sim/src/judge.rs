@@ -75,6 +75,7 @@ struct Events {
     profile: Profile,
     has_node_rules: bool,
     operation: Option<Operation>,
+    drained_node: Option<NodeId>,
     stopped_node: Option<NodeId>,
     overloaded_node: Option<NodeId>,
     fault: Option<ScheduledFault>,
@@ -213,19 +214,21 @@ impl Judge {
         let mut judge = Self { faults: step.faults.iter().map(schedule).collect(), ..Self::for_cold_start(cluster) };
         let overloaded_node =
             if let Some(Operation::Overload(place)) = step.operation { Some(node(place)) } else { None };
+        let drained_node = if let Some(Operation::Drain(place)) = step.operation { Some(node(place)) } else { None };
         judge.troubled_nodes = judge.faults.iter().filter_map(|fault| fault.victim).chain(overloaded_node).collect();
         if step.has_guarantees() && protections == Protections::On {
             judge.events = Some(Events {
                 profile: cluster.layout.profile,
                 has_node_rules: cluster.layout.has_node_rules(),
                 operation: step.operation,
+                drained_node,
                 stopped_node: step.stopped_node().map(node),
                 overloaded_node,
                 fault: judge.faults.first().copied(),
             });
         }
-        if let (Some(Operation::Drain(place)), [], Protections::On) = (step.operation, &step.faults[..], protections) {
-            judge.prediction = Some(forecast::Prediction::of_drain(cluster, node(place)));
+        if let (Some(drained), [], Protections::On) = (drained_node, &step.faults[..], protections) {
+            judge.prediction = Some(forecast::Prediction::of_drain(cluster, drained));
         }
         judge.note_exposure(cluster);
         judge

@@ -47,6 +47,7 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
                 || (service.is_routed && matches!(fault, Fault::Hang(_)))
         };
         let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))
+            || events.drained_node.is_some_and(|node| with.entries.first().is_some_and(|first| first.contains(&node)))
             || without.entries.len() > 1
             || !without.lost.is_zero();
         if (had_to_move && (!events.has_node_rules || service.is_udp)) || service.workload == Workload::ApiServer {

@@ -159,8 +159,8 @@ impl Allowance {
         let resets_last_route = service.is_routed && (self.possible_nodes < 2 || loses_sessions);
 
         let api = &cluster.api;
-        let is_applied =
-            api.is_stack_approved && api.turns.nodes.is_empty() && api.turns.configuration == api.configuration.number;
+        let is_active = api.is_stack_approved && !api.is_stack_pending;
+        let is_applied = is_active && api.turns.nodes.is_empty() && api.turns.configuration == api.configuration.number;
         ((is_unguarded || resets_last_route) && !is_applied).then_some(RECONNECT)
     }
 
@@ -198,6 +198,7 @@ impl Allowance {
                 fault.until.min(fault.from.max(self.probed_since) + limits::take_out(self.possible_nodes + 1))
             }
             Fault::OtherAnnouncer(_) if !service.is_routed => fault.until + ABANDONED,
+            Fault::RouterRestart if service.is_routed && cluster.router.has_flapped => fault.until + SESSION_RETRY,
             Fault::RouterRestart if service.is_routed => fault.until + RECONNECT,
             Fault::OtherAnnouncer(_) | Fault::RouterRestart | Fault::SlowApi | Fault::FrozenApi => fault.from,
         }

@@ -9,6 +9,7 @@ use super::{Check, Events, Experience, Finding};
 use crate::layout::Profile;
 use crate::model::Cluster;
 use crate::model::clients::{Connection, GIVE_UP, State};
+use crate::model::node::NodeId;
 use crate::model::pod::Workload;
 
 /// A connection to a dead node's pod gets its reset within this time of the fault, if its Service has another pod.
@@ -116,9 +117,17 @@ pub(super) fn promise(connection: &Connection, experience: &Experience, events: 
     if events.stopped_node.is_some_and(needs) {
         return Promise::DoesNotHang;
     }
+    // An address without any ready pod is withdrawn, and nothing relays the connections to the overloaded one.
+    let [_, pod_nodes] = &experience.exposure;
+    let is_lost = |node: &NodeId| {
+        Some(*node) == events.overloaded_node || events.fault.is_some_and(|fault| fault.victim == Some(*node))
+    };
+    let is_death = events.fault.is_some_and(|fault| fault.injection.fault.is_death());
+    if is_death && events.overloaded_node == Some(pod_node) && pod_nodes.iter().all(is_lost) {
+        return Promise::DoesNotHang;
+    }
     let Some(fault) = events.fault.filter(|fault| fault.victim.is_some_and(needs)) else { return Promise::Survives };
 
-    let [_, pod_nodes] = &experience.exposure;
     let has_other_pod = pod_nodes.iter().any(|node| *node != pod_node && Some(*node) != events.overloaded_node);
     let is_last_pod = experience.serving_nodes.iter().eq([&pod_node]);
     let first_node_works = fault.victim != Some(connection.first_node);

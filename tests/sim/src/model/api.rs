@@ -35,6 +35,8 @@ pub(crate) struct Api {
     pub(crate) stack: Rc<Value>,
     /// The user would approve the stack if `requireApproval` asked for that.
     pub(crate) is_stack_approved: bool,
+    /// No operator has made a configuration from the last commit yet.
+    pub(crate) is_stack_pending: bool,
     /// The only field of the speakers' DaemonSet that a commit changes.
     pub(crate) speaker_tolerations: Value,
     pub(crate) configuration: Configuration,

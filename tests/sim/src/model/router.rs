@@ -10,6 +10,8 @@ pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 2);
 pub(crate) const HOLD_TIME: Duration = Duration::from_secs(90);
 pub(crate) const BFD_DETECTION_TIME: Duration = Duration::from_millis(900);
 pub(crate) const RESTART_TIME: Duration = Duration::from_secs(3);
+/// A session that ends sooner counts as a flap.
+const STABLE_SESSION: Duration = Duration::from_secs(10);
 
 const OPEN: u8 = 1;
 const UPDATE: u8 = 2;
@@ -26,6 +28,8 @@ const GRACEFUL_SHUTDOWN: [u8; 4] = [0xff, 0xff, 0, 0];
 
 pub(crate) struct Router {
     pub(crate) is_running: bool,
+    /// Whether the last restart has ended a session that was not stable yet.
+    pub(crate) has_flapped: bool,
     /// How long the session of a silent node lasts.
     timeout: Duration,
     neighbors: BTreeMap<NodeId, Neighbor>,
@@ -48,6 +52,7 @@ impl Router {
     pub(crate) fn new(has_bfd: bool) -> Self {
         Self {
             is_running: true,
+            has_flapped: false,
             timeout: if has_bfd { BFD_DETECTION_TIME } else { HOLD_TIME },
             neighbors: BTreeMap::new(),
         }
@@ -68,8 +73,9 @@ impl Router {
         self.neighbors.get(&node).is_some_and(|neighbor| neighbor.routes.values().any(|route| route.is_shutting_down))
     }
 
-    pub(crate) fn stop(&mut self) {
+    pub(crate) fn stop(&mut self, now: Instant) {
         self.is_running = false;
+        self.has_flapped = self.neighbors.values().any(|neighbor| now < neighbor.connected_at + STABLE_SESSION);
         self.neighbors.clear();
     }
 

@@ -83,6 +83,7 @@ impl Run {
         self.kubectl(|cluster| {
             cluster.api.stack = Rc::new(stack);
             cluster.api.is_stack_approved = is_approved;
+            cluster.api.is_stack_pending = true;
             cluster.api.written.push(Key::Configuration);
         })
     }

@@ -133,6 +133,7 @@ impl Leader {
         }
 
         self.accepted = Rc::clone(&api.stack);
+        api.is_stack_pending = false;
         api.configuration = active::next(Some(&api.configuration), 0, content);
         api.written.push(Key::Configuration);
 
