@@ -324,4 +324,46 @@ mod long {
             "reboot:2+hang:1@11996",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn booted_node_routes_a_local_service_only_once_its_proxy_has_the_pod() {
+        replay(700_505, "nodes:3 servers:0 production cilium bfd routed-local:2", "reboot:2+10s-power-cut:1@9600");
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn address_stays_answered_if_its_speaker_is_replaced_during_a_return() {
+        replay(710_227, "nodes:3 servers:3 lan-cluster:1", "+long-hang:2@11145 roll-speakers");
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn mistake_spares_the_last_undrained_node_after_a_death() {
+        replay(
+            710_407,
+            "nodes:3 servers:1 recommended cilium-dsr bfd fast-routes routed-local:2 routed-cluster:3",
+            "cordon:0+unplug:0@6286 mistake:1+shutdown:1@4284",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn successor_inherits_a_death_of_the_last_second() {
+        replay(
+            720_721,
+            "nodes:5 servers:3 production routed-cluster:1",
+            "reboot:0+unplug:3@10599 +router-restart@7217 commit:19298+2s-shutdown:4@3319",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn successor_learns_of_a_shutdown_before_its_start() {
+        replay(
+            721_218,
+            "nodes:3 servers:3 production cilium lan-cluster:1 lan-cluster-udp:1 lan-local:1 lan-cluster-udp:1 lan-local:1",
+            "roll-speakers+long-shutdown:0@1330",
+        );
+    }
 }
