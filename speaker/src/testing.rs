@@ -20,7 +20,7 @@ use crate::host::links::Link;
 mod user_namespace;
 
 /// The releases whose speakers pass their sessions on.
-pub(crate) const RELEASES_WITH_BGP: [&str; 5] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
+pub(crate) const RELEASES_WITH_BGP: [&str; 6] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
 
 /// The directory of what a release stored and sent.
 pub(crate) fn fixtures(release: &str) -> PathBuf {

@@ -50,7 +50,6 @@ impl Release {
 }
 
 const RELEASE_0_1: Release = Release { version: "0.1.0", commit: "0086110" };
-const RELEASE_0_6: Release = Release { version: "0.6.0", commit: "6374903e" };
 const RELEASE_0_7: Release = Release { version: "0.7.0", commit: "a629e566" };
 
 /// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
@@ -68,17 +67,15 @@ const ROUTER: &str = "router bgp 64501
 ";
 
 const FROM_0_1: (&str, Test) = ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1);
-const FROM_0_6: (&str, Test) =
-    ("long::from_0_6_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_6));
 const FROM_0_7: &[(&str, Test)] = &[
+    ("long::from_0_7_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_7)),
     ("long::from_0_7_and_back_no_address_of_a_single_pod_changes_its_owner", single_pod_from_0_7),
     ("long::from_0_7_and_back_no_open_connection_breaks", open_connections_from_0_7),
 ];
 
 /// Each release takes minutes to build, so each has its own kind of lab.
-pub(crate) const SUITES: [Suite; 3] = [
+pub(crate) const SUITES: [Suite; 2] = [
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_1])], lab: || RELEASE_0_1.lab() },
-    Suite { name: "upgrade", areas: &[("releases", &[FROM_0_6])], lab: || RELEASE_0_6.lab() },
     Suite { name: "upgrade", areas: &[("releases", FROM_0_7)], lab: || RELEASE_0_7.lab() },
 ];
 

@@ -28,7 +28,7 @@ fn a_snapshot_comes_back_as_it_was_written() {
 
 #[test]
 fn state_file_of_each_release_is_read_whole() {
-    for release in ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"] {
+    for release in ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"] {
         let stored = fixture(release, FILE);
         let written = SystemTime::UNIX_EPOCH + Duration::from_secs(stored["writtenAt"].as_u64().unwrap());
         let snapshot = read(&fixtures(release), &"a".into(), written).unwrap();

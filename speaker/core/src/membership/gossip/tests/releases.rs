@@ -42,7 +42,7 @@ fn entries(message: &Message) -> Vec<Entry> {
 #[test]
 fn datagrams_of_each_release_are_read_whole() {
     for (release, has_med_counter) in
-        [("0.2.0", false), ("0.3.0", true), ("0.4.0", true), ("0.5.0", true), ("0.6.0", true)]
+        [("0.2.0", false), ("0.3.0", true), ("0.4.0", true), ("0.5.0", true), ("0.6.0", true), ("0.7.0", true)]
     {
         let messages = messages(release);
         assert!(messages.iter().any(|message| matches!(message, Message::Heartbeat(_))), "{release}");
