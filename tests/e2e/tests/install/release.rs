@@ -156,7 +156,11 @@ fn image_is_described(lab: &Lab) -> Result<()> {
 
     let extract = extract.replace("sbom.cdx.json", "NOTICES");
     let notices = command::output(lab.command("sh").current_dir(&lab.site().directory).args(["-c", &extract]))?;
-    for (library, licence) in [("glibc", "GNU LESSER GENERAL PUBLIC LICENSE"), ("libgit2", "LINKING EXCEPTION")] {
+    for (library, licence) in [
+        ("glibc", "GNU LESSER GENERAL PUBLIC LICENSE"),
+        ("libgit2", "LINKING EXCEPTION"),
+        ("libxdiff", "Davide Libenzi"),
+    ] {
         ensure!(names.contains(&&json!(library)), "the SBOM lacks {library}");
         ensure!(notices.contains(&format!("\n{library} ")) && notices.contains(licence), "NOTICES lacks {library}");
     }
