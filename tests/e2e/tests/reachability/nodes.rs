@@ -122,6 +122,11 @@ fn known_causes(lab: &Lab) -> Result<()> {
 fn standby(lab: &Lab) -> Result<()> {
     let platform = crate::installed_without_profile(lab)?;
     Served::dual_stack(&platform)?;
+
+    // A pod on node a would become unreachable, and `Reachable` would rightly show that.
+    let on_b = json!({"spec": {"template": {"spec": {"nodeName": "b"}}}}).to_string();
+    lab.kubectl(&["patch", "deployment", "-n", NAMESPACE, "web", "--patch", &on_b])?;
+    lab.kubectl(&["rollout", "status", "-n", NAMESPACE, "deployment/web", "--timeout=60s"])?;
     wait_healthy(&platform)?;
     shell(lab, "a", "sysctl -q net.ipv6.conf.all.forwarding=0")?;
     platform.wait_degraded(&["NodeNotForwarding on node a", "net/ipv6/conf/all/forwarding is 0"])?;
