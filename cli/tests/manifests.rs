@@ -112,7 +112,7 @@ fn the_operator_runs_without_privilege_from_the_image_of_this_version() {
 
 #[test]
 fn the_policies_name_the_accounts_that_they_limit_and_are_bound() {
-    for (account, count) in [(object::SPEAKER, 1), (object::OPERATOR, 5)] {
+    for (account, count) in [(object::SPEAKER, 1), (object::OPERATOR, 6)] {
         let objects =
             documents(&[&format!("kustomize/operator/{}-policy.yaml", account.trim_start_matches("lbstack-"))]);
         let of_kind = |kind: &'static str| objects.iter().map(|(_, o)| o).filter(move |o| text(o, "/kind") == kind);

@@ -27,6 +27,13 @@ spec:
     - name: containers
       expression: >-
         variables.pod.containers + (has(variables.pod.initContainers) ? variables.pod.initContainers : [])
+    - name: containersBefore
+      expression: >-
+        oldObject == null ? [] : oldObject.spec.template.spec.containers + oldObject.spec.template.spec.?initContainers.orValue([])
+    - name: changedContainers
+      expression: >-
+        variables.containers.filter(container, !variables.containersBefore.exists(before,
+          before.name == container.name && before.?securityContext == container.?securityContext))
     # components/node-rules grants this permission.
     - name: allowsNodeRules
       expression: >-
@@ -51,6 +58,13 @@ spec:
       message: >-
         speakers have no capability but NET_RAW, and NET_ADMIN if the install allows node rules; privileged containers
         and other capabilities are refused
+      reason: Forbidden
+    - expression: >-
+        variables.pod.?securityContext.?seccompProfile.?type.orValue('Unconfined') != 'Unconfined'
+        && variables.changedContainers.all(container,
+          'ALL' in container.?securityContext.?capabilities.?drop.orValue([])
+          && container.?securityContext.?seccompProfile.?type.orValue('') != 'Unconfined')
+      message: speakers must have a seccomp profile, and each container must drop ALL capabilities
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -124,6 +138,45 @@ metadata:
   name: lbstack-operator-services
 spec:
   policyName: lbstack-operator-services
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: lbstack-operator-service-status
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [services/status]
+  matchConditions:
+    # The request has the Service's namespace, so this matches the operator's account in any namespace.
+    - name: by-the-operator
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:')
+        && request.userInfo.username.endsWith(':lbstack-operator')
+  variables:
+    - name: after
+      expression: dyn(object).metadata
+    - name: before
+      expression: dyn(oldObject).metadata
+  validations:
+    # The subresource also accepts new metadata. One label would make kube-proxy ignore any Service, such as the DNS server.
+    - expression: >-
+        ['labels', 'annotations', 'finalizers', 'ownerReferences'].all(field,
+          variables.after[?field] == variables.before[?field])
+      message: the operator may not change the labels, annotations, finalizers or owners of a Service through its status
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: lbstack-operator-service-status
+spec:
+  policyName: lbstack-operator-service-status
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -72,6 +72,9 @@ fn operator_token(lab: &Lab) -> Result<()> {
         (format!("{pod}/containers/0/securityContext"), json!({"privileged": true})),
         (format!("{pod}/containers/0/securityContext/capabilities/add"), json!(["NET_RAW", "SYS_ADMIN"])),
         (format!("{pod}/containers/0/securityContext/capabilities/add"), json!(["NET_RAW", "NET_ADMIN"])),
+        (format!("{pod}/containers/0/securityContext/capabilities/drop"), json!([])),
+        (format!("{pod}/containers/0/securityContext/seccompProfile"), json!({"type": "Unconfined"})),
+        (format!("{pod}/securityContext"), json!({})),
     ] {
         let mut escalated = speakers.clone();
         let (parent, field) = path.rsplit_once('/').context("no path")?;
@@ -84,7 +87,33 @@ fn operator_token(lab: &Lab) -> Result<()> {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "type": kind, "metadata": metadata});
         ensure_refused(create(&secret), "lbstack-operator-secret").with_context(|| format!("{name}, {kind}"))?;
     }
-    services_and_endpoints(create)
+    services_and_endpoints(create)?;
+    service_status(lab, token.trim())
+}
+
+/// The operator may write the status of any Service, but not the metadata that the same subresource accepts.
+fn service_status(lab: &Lab, token: &str) -> Result<()> {
+    // `kubectl patch` would first read the subresource, which the operator may not do.
+    let url = format!("{}/api/v1/namespaces/default/services/kubernetes/status?dryRun=All", network::api_url());
+    let patch = |patch: Value| -> Result<Value> {
+        let mut curl = lab.command("curl");
+        curl.args(["-sk", "--noproxy", "*", "-X", "PATCH", "-H", "Content-Type: application/merge-patch+json"]);
+        curl.args(["--oauth2-bearer", token, "-d", &patch.to_string(), &url]);
+        Ok(serde_json::from_str(&command::output(&mut curl)?)?)
+    };
+
+    let answer = patch(json!({"status": {"conditions": []}}))?;
+    ensure!(answer["kind"] == "Service", "for the status: {answer}");
+    for metadata in [
+        json!({"labels": {"service.kubernetes.io/service-proxy-name": "none"}}),
+        json!({"annotations": {"example.com/note": "new"}}),
+        json!({"finalizers": ["example.com/keep"]}),
+    ] {
+        let answer = patch(json!({"metadata": metadata}))?;
+        let message = answer["message"].as_str().unwrap_or_default();
+        ensure!(message.contains("through its status"), "for {metadata}: {answer}");
+    }
+    Ok(())
 }
 
 /// The operator may create the API server's Service and endpoints, but none that capture other traffic.
