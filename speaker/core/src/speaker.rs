@@ -66,6 +66,8 @@ pub struct Speaker {
 
     agenda: Agenda,
     next_tick: Instant,
+    /// Whether the failed nodes have changed since the last tick offered them to a successor.
+    is_history_outdated: bool,
     outputs: VecDeque<Output>,
 }
 
@@ -84,6 +86,7 @@ impl Speaker {
             probing: Probing::new(now),
             agenda: Agenda::default(),
             next_tick: now,
+            is_history_outdated: false,
             outputs: VecDeque::new(),
         }
     }
@@ -128,11 +131,17 @@ impl Speaker {
                 }
                 self.agenda.request(Stage::Resets, now);
             }
-            Stage::Resets if !self.rules.is_privileged() => {}
             Stage::Resets => {
-                let request = self.resets.start_round(&self.known, &self.rules.lists, now);
-                self.outputs.extend(request.map(Output::Resets));
-                self.agenda.request(Stage::Resets, self.resets.poll_timeout());
+                if self.rules.is_privileged() {
+                    let request = self.resets.start_round(&self.known, &self.rules.lists, now);
+                    self.outputs.extend(request.map(Output::Resets));
+                    self.agenda.request(Stage::Resets, self.resets.poll_timeout());
+                }
+                // A successor may take over before the next tick. It must inherit a failure together with the affected
+                // pods, which this stage has just listed.
+                if std::mem::take(&mut self.is_history_outdated) {
+                    self.next_tick = self.next_tick.min(now);
+                }
             }
             Stage::Probes => self.probing.plan(&self.known, now),
         }
@@ -348,8 +357,7 @@ impl Speaker {
         let outages = self.failures.outages();
         if outages.failed != self.known.outages.failed {
             self.outputs.push_back(Output::FailedNodes(outages.failed.clone()));
-            // A successor may take over within this second, and must inherit the failure.
-            self.next_tick = self.next_tick.min(now);
+            self.is_history_outdated = true;
         }
         if outages.awaited != self.known.outages.awaited {
             self.agenda.request(Stage::Election, now);
