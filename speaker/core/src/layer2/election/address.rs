@@ -108,7 +108,7 @@ impl<'a> Candidates<'a> {
     pub(super) fn elect(&self, cluster: &Cluster<'a>, holding: &Holding<'_>, was_elected: bool) -> Elected {
         let ballot = Ballot::new(cluster, holding, self, cluster.view.answering.get(&holding.address), was_elected);
         if !ballot.is_local
-            && let Some(owner) = ballot.affinity.and_then(|affinity| affinity.absent_owner(holding, was_elected))
+            && let Some(owner) = ballot.affinity.and_then(|affinity| affinity.absent_owner(holding))
         {
             return Elected {
                 owner: Some(owner.clone()),

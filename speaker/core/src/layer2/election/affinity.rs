@@ -67,14 +67,13 @@ impl<'a> Affinity<'a> {
 
     /// The node that has all pods and has just gone down, unless another node has the address. A takeover would serve
     /// nobody, and would give each flow a new source when the node returns.
-    pub(super) fn absent_owner<'h>(self, holding: &Holding<'h>, was_elected: bool) -> Option<&'h NodeName> {
+    pub(super) fn absent_owner<'h>(self, holding: &Holding<'h>) -> Option<&'h NodeName> {
         let node = holding.node_with_all_pods()?;
         let wait = *self.view.awaited.get(node)?;
 
         // A node that was cut off has missed the takeover, and still remembers itself as the owner.
-        let has_missed_takeover = |owner: &NodeName| *owner == self.view.node && !was_elected;
-        let owner = self.view.answering.get(&holding.address);
-        let is_owner = owner.is_none_or(|owner| owner == node || has_missed_takeover(owner));
+        let is_paused = self.view.paused.contains(&holding.address);
+        let is_owner = is_paused || self.view.answering.get(&holding.address).is_none_or(|owner| owner == node);
 
         // A node can rejoin before its kernel reports the carrier.
         let state = self.view.node_state(node);

@@ -90,7 +90,9 @@ fn earlier_owner_that_no_longer_answers_waits_for_the_pods_node_too() {
     facts.answering.insert(ip(ADDRESS), FIRST.into());
     facts.members.get_mut("a").unwrap().liveness = Liveness::Dead;
 
-    assert!(!elect(&View { awaited: [("a".into(), Wait::IfDown)].into(), ..facts.view(FIRST) }).announces(ip(ADDRESS)));
+    let view = View { awaited: [("a".into(), Wait::IfDown)].into(), ..facts.view(FIRST) };
+    assert!(elect(&view).announces(ip(ADDRESS)));
+    assert!(!elect(&View { paused: [ip(ADDRESS)].into(), ..view }).announces(ip(ADDRESS)));
 }
 
 #[test]
