@@ -57,8 +57,7 @@ impl<C> Default for Tracker<C> {
 }
 
 impl<C: PartialEq> Tracker<C> {
-    /// The changes since the last call. [`View::answering`], [`View::unused`], [`View::yielded`] and [`View::paused`]
-    /// are computed from them.
+    /// The changes since the last call. [`View::answering`], [`View::unused`] and [`View::yielded`] are computed from them.
     pub(crate) fn changes(&mut self, view: &View, context: C) -> Changes {
         let is_full = self
             .cluster
@@ -102,7 +101,6 @@ fn is_same_cluster(seen: &View, latest: &View) -> bool {
         answering: _,
         unused: _,
         yielded: _,
-        paused: _,
         arriving: _,
         departing: _,
     } = latest;

@@ -79,8 +79,6 @@ pub struct View {
     pub unused: BTreeSet<IpAddr>,
     /// The addresses that this node has been yielding for seconds, although it was elected.
     pub yielded: BTreeSet<IpAddr>,
-    /// The addresses whose last known owner is this node, although it has stopped answering for them.
-    pub paused: BTreeSet<IpAddr>,
     /// See [`crate::nodes::failures::Outages::awaited`].
     pub awaited: BTreeMap<NodeName, Wait>,
     /// For each `Local` Service, the nodes with an endpoint so new that kube-proxy may not know it yet.

@@ -366,14 +366,4 @@ mod long {
             "roll-speakers+long-shutdown:0@1330",
         );
     }
-
-    #[test]
-    #[ignore = "slow without optimization; `make test-long` runs it"]
-    fn returned_node_leaves_an_address_with_its_absent_pod() {
-        replay(
-            722_024,
-            "nodes:3 servers:3 recommended lan-local:1 lan-cluster:1",
-            "+long-flush:2@9113 +unplug:0@5474 +router-restart@10202 +10s-unplug:2@1017",
-        );
-    }
 }

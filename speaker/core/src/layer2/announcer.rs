@@ -53,7 +53,7 @@ const EVENT_BATCH: Duration = Duration::from_millis(10);
 /// Everything that this node can observe at one moment.
 #[derive(Debug)]
 pub struct Observation<'a> {
-    /// The cluster. The announcer fills in `members`, `own_fault`, `answering`, `unused`, `yielded` and `paused`.
+    /// The cluster. The announcer fills in `members`, `own_fault`, `answering`, `unused` and `yielded`.
     pub view: View,
     /// The speakers, as the API server shows them.
     pub speakers: &'a Speakers,
@@ -236,7 +236,6 @@ impl Announcer {
         let addresses = &changes.and(due).addresses;
         observation.view.answering = self.ownership.current_owners(&observation.view, addresses);
         observation.view.yielded = self.ownership.yielded(addresses);
-        observation.view.paused = self.ownership.paused(addresses);
         observation.view.unused = self.unused.handle_view(&observation.view, speakers, addresses, now);
 
         let (view, previous) = (&observation.view, self.emitted.announcements.take());

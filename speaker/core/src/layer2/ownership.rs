@@ -168,15 +168,6 @@ impl Ownership {
         addresses.iter().copied().filter(is_yielded).collect()
     }
 
-    /// Computes [`View::paused`] for these addresses.
-    #[must_use]
-    pub fn paused(&self, addresses: &[IpAddr]) -> BTreeSet<IpAddr> {
-        let is_paused = |address: &IpAddr| {
-            self.states.get(*address).is_some_and(|state| matches!(state.owner, Owner::LocalPaused { .. }))
-        };
-        addresses.iter().copied().filter(is_paused).collect()
-    }
-
     /// Starts, ends and times out probes after an election.
     pub fn handle_election(&mut self, election: &Election<'_>, now: Instant) {
         let Election { view, addresses, elected, reported, owners_unverified } = *election;

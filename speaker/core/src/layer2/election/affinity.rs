@@ -69,11 +69,8 @@ impl<'a> Affinity<'a> {
     /// nobody, and would give each flow a new source when the node returns.
     pub(super) fn absent_owner<'h>(self, holding: &Holding<'h>) -> Option<&'h NodeName> {
         let node = holding.node_with_all_pods()?;
+        let is_owner = self.view.answering.get(&holding.address).is_none_or(|owner| owner == node);
         let wait = *self.view.awaited.get(node)?;
-
-        // A node that was cut off has missed the takeover, and still remembers itself as the owner.
-        let is_paused = self.view.paused.contains(&holding.address);
-        let is_owner = is_paused || self.view.answering.get(&holding.address).is_none_or(|owner| owner == node);
 
         // A node can rejoin before its kernel reports the carrier.
         let state = self.view.node_state(node);

@@ -85,17 +85,6 @@ fn address_waits_for_its_pods_node_only_while_that_is_awaited() {
 }
 
 #[test]
-fn earlier_owner_that_no_longer_answers_waits_for_the_pods_node_too() {
-    let mut facts = single_pod();
-    facts.answering.insert(ip(ADDRESS), FIRST.into());
-    facts.members.get_mut("a").unwrap().liveness = Liveness::Dead;
-
-    let view = View { awaited: [("a".into(), Wait::IfDown)].into(), ..facts.view(FIRST) };
-    assert!(elect(&view).announces(ip(ADDRESS)));
-    assert!(!elect(&View { paused: [ip(ADDRESS)].into(), ..view }).announces(ip(ADDRESS)));
-}
-
-#[test]
 fn cordoned_preferred_node_preempts_no_owner_whose_pod_is_unready() {
     let mut facts = single_pod();
     facts.advertisement().preferred_nodes = vec![PreferredNodes { weight: 1, preference: hostname("a") }];
