@@ -366,4 +366,14 @@ mod long {
             "roll-speakers+long-shutdown:0@1330",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn preempting_node_that_has_heard_the_owner_tries_again() {
+        replay(
+            750_565,
+            "nodes:4 servers:1 production lan-local:1 lan-cluster:1 lan-cluster:2 lan-cluster:2",
+            "+396s-slow-api@8715+unplug:3@10655+33s-hang:2@1792+long-flush:1@4650",
+        );
+    }
 }

@@ -488,6 +488,11 @@ impl Responder {
             }
             Phase::Probing(probing) if gratuitous || reply => {
                 probing.handle_member(mac, gratuitous);
+                // Only a yield tells the announcer that an address with `Take::AtOnce` is not answered here.
+                if self.last_wanted.get(&address) == Some(&Take::AtOnce) && probing.record_yield() {
+                    self.outputs.push(Output::Yielded { address, to: mac });
+                }
+
                 let due = now + probing.backoff();
                 self.delay_probe(address, now, due);
                 self.outputs.push(Output::Heard { address, from: mac });

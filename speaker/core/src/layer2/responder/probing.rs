@@ -45,6 +45,7 @@ pub(super) struct Probing {
     sent: u8,
     /// How many probes must go without a reply.
     required: u8,
+    has_reported_yield: bool,
 }
 
 /// Why the address is probed.
@@ -76,13 +77,19 @@ impl Probing {
     /// Starts probing an address that `member` announced.
     pub(super) fn yielded(ours: Mac, member: Mac) -> Self {
         let backoff = if ours < member { LOWER_MAC_BACKOFF } else { HIGHER_MAC_BACKOFF };
-        Self { origin: Origin::Yielded { to: Some(member) }, backoff, ..Self::new() }
+        Self { origin: Origin::Yielded { to: Some(member) }, backoff, has_reported_yield: true, ..Self::new() }
     }
 
     /// Starts probing a new address. The first probe is due immediately; the backoff applies only after a restart or a
     /// reply.
     pub(super) fn new() -> Self {
-        Self { origin: Origin::New { user: None }, backoff: BACKOFF.first, sent: 0, required: PROBES }
+        Self {
+            origin: Origin::New { user: None },
+            backoff: BACKOFF.first,
+            sent: 0,
+            required: PROBES,
+            has_reported_yield: false,
+        }
     }
 
     /// Starts probing an address that a member may have taken during a stall. The first probe is due immediately.
@@ -127,6 +134,11 @@ impl Probing {
             Origin::New { .. } => self.origin,
         };
         self.handle_reply();
+    }
+
+    /// Records that the address is left to a member. Returns whether to report it, which is once.
+    pub(super) fn record_yield(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_reported_yield, true)
     }
 
     /// Whether the address was yielded to one of these members, and no other member has been heard since.

@@ -172,6 +172,21 @@ fn address_that_a_member_announced_is_still_probed_when_wanted_at_once() {
 }
 
 #[test]
+fn address_that_is_wanted_at_once_and_left_to_a_member_is_reported_once_as_yielded() {
+    for [one, _] in FAMILIES {
+        let (mut responder, now) = probing(one);
+        responder.handle_frame(&announces(HIGH, one), now);
+        let yielded = Output::Yielded { address: one, to: HIGH };
+        assert!(!drain(&mut responder).contains(&yielded));
+
+        responder.handle_wanted(&want(&[one], &[]), now);
+        responder.handle_frame(&announces(HIGH, one), now);
+        responder.handle_frame(&announces(HIGH, one), now);
+        assert_eq!(drain(&mut responder).iter().filter(|output| **output == yielded).count(), 1);
+    }
+}
+
+#[test]
 fn probed_address_is_forgotten_when_no_longer_wanted() {
     for [one, _] in FAMILIES {
         for set in [want(&[], &[]), want(&[], &[one])] {
