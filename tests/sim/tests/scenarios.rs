@@ -376,4 +376,14 @@ mod long {
             "+396s-slow-api@8715+unplug:3@10655+33s-hang:2@1792+long-flush:1@4650",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn owner_that_was_cut_off_forgets_its_claim() {
+        replay(
+            722_024,
+            "nodes:3 servers:3 recommended lan-local:1 lan-cluster:1",
+            "+long-flush:2@9113 +unplug:0@5474 +router-restart@10202 +10s-unplug:2@1017",
+        );
+    }
 }

@@ -234,6 +234,7 @@ impl Announcer {
         let changes = self.tracker.changes(&observation.view, context);
         let due = self.ownership.take_due(changes.is_full, now);
         let addresses = &changes.and(due).addresses;
+        self.ownership.handle_reported_owners(&observation.view, addresses);
         observation.view.answering = self.ownership.current_owners(&observation.view, addresses);
         observation.view.yielded = self.ownership.yielded(addresses);
         observation.view.unused = self.unused.handle_view(&observation.view, speakers, addresses, now);

@@ -146,6 +146,22 @@ impl Ownership {
         self.states.changed.extend(addresses);
     }
 
+    /// Gives up the claim to each paused address whose Services name another owner. A node that was cut off has missed
+    /// the announcements of that owner, and would take the address back as soon as the owner falls silent.
+    pub fn handle_reported_owners(&mut self, view: &View, addresses: &[IpAddr]) {
+        for &address in addresses {
+            if !self.states.get(address).is_some_and(|state| matches!(state.owner, Owner::LocalPaused { .. })) {
+                continue;
+            }
+
+            let Some(holding) = view.services.holding(address) else { continue };
+            let has_reported_owner = view.live_nodes().any(|(node, _)| holding.is_reported_on(node.name));
+            if has_reported_owner && !holding.is_reported_on(&view.node) {
+                self.states.change(address, |state| state.owner = Owner::Unknown);
+            }
+        }
+    }
+
     /// The current owners of these addresses, for [`View::answering`]. Empty with preemption on.
     #[must_use]
     pub fn current_owners(&self, view: &View, addresses: &[IpAddr]) -> BTreeMap<IpAddr, NodeName> {

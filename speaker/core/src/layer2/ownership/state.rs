@@ -95,7 +95,7 @@ pub(super) enum Owner {
     /// This node answers. Further interfaces take the address in the same way as the first.
     Local(Take),
     /// This node stopped answering, for example because the Service has no endpoint, and has heard no other owner. It
-    /// keeps the address for as long as the other nodes remember it as the owner.
+    /// keeps the address for as long as the other nodes remember it as the owner, unless its Services name another one.
     LocalPaused { until: Instant },
     /// This node and a member both announced the address, so both stopped answering. The election decides.
     Disputed,
