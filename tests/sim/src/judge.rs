@@ -231,6 +231,10 @@ impl Judge {
             judge.prediction = Some(forecast::Prediction::of_drain(cluster, drained));
         }
         judge.note_exposure(cluster);
+        // The step's open connections have entered these nodes, which may differ after the first tick.
+        for (service, experience) in cluster.services.iter().zip(&mut judge.experiences) {
+            experience.entries.push(cluster.entry_nodes(service));
+        }
         judge
     }
 
