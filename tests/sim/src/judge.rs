@@ -74,6 +74,7 @@ pub(crate) struct ScheduledFault {
 struct Events {
     profile: Profile,
     has_node_rules: bool,
+    has_cilium: bool,
     operation: Option<Operation>,
     drained_node: Option<NodeId>,
     stopped_node: Option<NodeId>,
@@ -220,6 +221,7 @@ impl Judge {
             judge.events = Some(Events {
                 profile: cluster.layout.profile,
                 has_node_rules: cluster.layout.has_node_rules(),
+                has_cilium: cluster.layout.has_cilium(),
                 operation: step.operation,
                 drained_node,
                 stopped_node: step.stopped_node().map(node),

@@ -46,8 +46,16 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
                 || matches!(fault, Fault::OtherAnnouncer(_))
                 || (service.is_routed && matches!(fault, Fault::Hang(_)))
         };
+        let has_entered = |node| with.entries.first().is_some_and(|first| first.contains(&node));
+
+        // An overloaded pod stays ready while the API server is frozen. Probes that reach no other pod blame its node.
+        let may_lack_witness = events.has_cilium || service.is_udp;
+        let looks_broken = events.overloaded_node.is_some_and(has_entered)
+            && protected.services[0].is_local
+            && events.fault.is_some_and(|fault| fault.injection.fault == Fault::FrozenApi);
         let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))
-            || events.drained_node.is_some_and(|node| with.entries.first().is_some_and(|first| first.contains(&node)))
+            || (looks_broken && may_lack_witness)
+            || events.drained_node.is_some_and(has_entered)
             || without.entries.len() > 1
             || !without.lost.is_zero();
         if (had_to_move && (!events.has_node_rules || service.is_udp)) || service.workload == Workload::ApiServer {

@@ -17,6 +17,8 @@ use crate::world::World;
 const UNNOTICED_CUT: Duration = Duration::from_secs(8);
 /// A starting speaker that has heard a member waits 2 s for its join ack.
 const FAILOVER_DURING_JOIN: Duration = Duration::from_secs(3);
+/// A speaker reads the records of the other members within this time, and also notices a death within it.
+const JOIN: Duration = Duration::from_millis(500);
 /// The longest backoff of a BGP session.
 const SESSION_RETRY: Duration = Duration::from_secs(30);
 
@@ -170,20 +172,17 @@ impl Allowance {
         let layout = &cluster.layout;
         let has_cordon = cluster.api.nodes.values().any(|node| node.is_cordoned);
         let has_other_operator = cluster.pods_of(Workload::Operator).any(|pod| Some(pod.node) != fault.victim);
+        let replaces_speakers = events.operation.is_some_and(Operation::replaces_speakers);
+        let outbids = layout.outbids && !has_cordon && !(replaces_speakers && has_missed_member(cluster, fault));
         match fault.injection.fault {
             kind if kind.is_death() && service.is_routed && self.possible_nodes == 0 => {
                 fault.until + SESSION_RETRY + CATCH_UP
             }
             kind if kind.is_death() && !layout.has_membership() && has_cordon => fault.until + RECONNECT,
-            kind if kind.is_death() && service.is_routed && !layout.has_bfd && (!layout.outbids || has_cordon) => {
+            kind if kind.is_death() && service.is_routed && !layout.has_bfd && !outbids => {
                 (fault.from + router::HOLD_TIME + FAILOVER).min(fault.until + RECONNECT)
             }
-            kind if kind.is_death()
-                && layout.size.nodes == 2
-                && events.operation.is_some_and(Operation::replaces_speakers) =>
-            {
-                fault.from + FAILOVER_DURING_JOIN
-            }
+            kind if kind.is_death() && layout.size.nodes == 2 && replaces_speakers => fault.from + FAILOVER_DURING_JOIN,
             Fault::PowerCut(_) | Fault::Shutdown(_) | Fault::Unplug(_) | Fault::Hang(_) => fault.from + FAILOVER,
             // Only the probes of TCP ports can find these.
             Fault::Firewall(_) | Fault::Flush(_) if service.is_udp => fault.until,
@@ -203,6 +202,13 @@ impl Allowance {
             Fault::OtherAnnouncer(_) | Fault::RouterRestart | Fault::SlowApi | Fault::FrozenApi => fault.from,
         }
     }
+}
+
+/// Whether one of two nodes has died just as the other's speaker started, so that the two speakers have never met.
+fn has_missed_member(cluster: &Cluster, fault: ScheduledFault) -> bool {
+    let survivors = cluster.pods_of(Workload::Speaker).filter(|pod| Some(pod.node) != fault.victim);
+    let mut starts = survivors.filter_map(|pod| Some(pod.container.as_ref()?.starts_at));
+    cluster.layout.size.nodes == 2 && starts.any(|start| (fault.from - JOIN..=fault.from + JOIN).contains(&start))
 }
 
 /// Whether no listed pod works, or Kubernetes lists one that does not and that lbstack does not promise to avoid.

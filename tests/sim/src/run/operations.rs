@@ -14,6 +14,8 @@ use crate::model::pod::Workload;
 use crate::model::{Cluster, trace};
 use crate::world::World;
 
+/// The time from a node's status to its shutdown: one command reads the status, and another one stops the node.
+const COMMAND_TIME: Duration = Duration::from_millis(200);
 const REBOOT_TIME: Duration = Duration::from_secs(5);
 /// A cordoned node keeps the `Local` Services that have no other pod, so a cordon has no end to wait for.
 const CORDON_TIME: Duration = Duration::from_secs(7);
@@ -124,6 +126,7 @@ impl Run {
     }
 
     fn shut_down(&mut self, node: NodeId) -> Result<(), Finding> {
+        self.wait(COMMAND_TIME);
         let cluster = &mut self.world.cluster;
         trace!(cluster, "node {} shuts down", node::name(node));
         cluster.shut_down(node);
