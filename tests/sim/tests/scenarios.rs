@@ -386,4 +386,14 @@ mod long {
             "+long-flush:2@9113 +unplug:0@5474 +router-restart@10202 +10s-unplug:2@1017",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn service_that_loses_answers_shows_its_recovery_in_time() {
+        replay(
+            800_061,
+            "nodes:3 servers:1 production cilium-dsr routed-cluster:1 routed-cluster:1 routed-cluster-udp:1 routed-cluster:1 routed-cluster:1 routed-cluster-udp:1 routed-cluster:3 routed-cluster:2",
+            "roll-speakers roll-operator+8s-unplug:1@9368 roll-application commit:13286+frozen-api@5376 commit:15169 reboot:1+27s-power-cut:2@5736 roll-speakers+59s-shutdown:0@10277",
+        );
+    }
 }

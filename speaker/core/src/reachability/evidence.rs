@@ -216,6 +216,8 @@ impl Evidence {
             _ if self.is_witness() && !self.contradicts_condition => (Queue::Confirm, QUICK),
             (_, Role::Standby | Role::Second) if !self.contradicts_condition => (Queue::Standby, PERIOD),
             (State::New, _) => (Queue::First, QUICK),
+            // A repaired target still loses many answers, so it needs more probes to show its recovery in time.
+            _ if self.lost > 0 => (Queue::Routine, QUICK),
             _ => (Queue::Routine, PERIOD),
         };
         Some((queue, self.sent_at + pause))
