@@ -200,6 +200,11 @@ impl Evidence {
         self.streak.0 == Outcome::NoAnswer && self.streak.1 < LOST_ANSWERS
     }
 
+    /// A port that has never answered probably has a network policy, unless it was first probed during a node's outage.
+    fn is_recovery_likely(&self) -> bool {
+        self.has_answered || self.sent_at < self.changed_at + NODE_GRACE
+    }
+
     /// The queue of the next probe, and its earliest time.
     pub(super) fn next(&self) -> Option<(Queue, Instant)> {
         let (queue, pause) = match (self.state, self.target.role) {
@@ -217,7 +222,7 @@ impl Evidence {
             (_, Role::Standby | Role::Second) if !self.contradicts_condition => (Queue::Standby, PERIOD),
             (State::New, _) => (Queue::First, QUICK),
             // A repaired target still loses many answers, so it needs more probes to show its recovery in time.
-            _ if self.lost > 0 => (Queue::Routine, QUICK),
+            _ if self.lost > 0 && self.is_recovery_likely() => (Queue::Routine, QUICK),
             _ => (Queue::Routine, PERIOD),
         };
         Some((queue, self.sent_at + pause))
