@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use crate::layer2::announcer::{self, Announcer, Observation, TICK};
 use crate::node_rules::relay::{self, self_test::SelfTest};
-use crate::nodes::failures::{Failure, NodeFailures, Outages};
+use crate::nodes::failures::NodeFailures;
 use crate::view::View;
 
 mod agenda;
@@ -171,8 +171,8 @@ impl Speaker {
                 self.agenda.request_all([Stage::Election, Stage::Routes], now);
             }
             Input::Inherited(Inheritance { addresses, history }) => {
-                self.announcer.handle_inherited(addresses, history.heard);
-                self.failures.handle_inherited(history.failed, now);
+                self.announcer.handle_inherited(addresses, history.heard, history.dead_members);
+                self.failures.handle_inherited(history.failed, history.hung, now);
                 self.resets.hangs.handle_inherited(history.affected_pods, now);
             }
             Input::Responder(interface, event) => self.announcer.handle_event(&interface, &event, now),
@@ -374,27 +374,15 @@ impl Speaker {
     }
 
     fn history(&self) -> NodeHistory {
-        // A silent member whose node runs may have had its gossip port closed. The successor then asks the API server.
-        let mut heard = self.announcer.heard_members().clone();
-        if let Some(elected) = &self.known.elected {
-            let Outages { running, failed, .. } = &self.known.outages;
-
-            heard.retain(|node| {
-                !(elected.view.node_state(node).is_down() && running.contains(node) && !failed.contains_key(node))
-            });
-        }
-
-        let died = self
-            .known
-            .outages
-            .failed
-            .iter()
-            .filter(|(_, failure)| matches!(failure, Failure::Dead | Failure::Returning));
-        NodeHistory {
-            heard,
-            failed: died.map(|(node, _)| node.clone()).collect(),
+        let mut history = NodeHistory {
+            heard: self.announcer.heard_members().clone(),
             affected_pods: self.resets.hangs.affected_pods().clone(),
+            ..NodeHistory::default()
+        };
+        if let Some(elected) = &self.known.elected {
+            history.add_outages(&self.known.outages, &elected.view);
         }
+        history
     }
 
     fn election_timeout(&self) -> Option<Instant> {

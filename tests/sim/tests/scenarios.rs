@@ -396,4 +396,16 @@ mod long {
             "roll-speakers roll-operator+8s-unplug:1@9368 roll-application commit:13286+frozen-api@5376 commit:15169 reboot:1+27s-power-cut:2@5736 roll-speakers+59s-shutdown:0@10277",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn new_speaker_keeps_avoiding_a_hung_node() {
+        replay(802_942, "nodes:2 servers:1 production lan-cluster:2", "roll-speakers+hang:1@807");
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn new_speaker_relays_nothing_to_a_node_that_has_just_shut_down() {
+        replay(803_059, "nodes:6 servers:0 production routed-cluster:1", "roll-speakers+shutdown:1@760");
+    }
 }

@@ -306,11 +306,12 @@ impl Announcer {
         }
     }
 
-    /// Takes the addresses that the previous speaker on this node owned, and its [`Announcer::heard_members`]. They count
-    /// from the next observation on.
-    pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>, heard: BTreeSet<NodeName>) {
+    /// Takes the addresses that the previous speaker on this node owned, its [`Announcer::heard_members`], and the members
+    /// that it knew as dead. They count from the next observation on.
+    pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>, heard: BTreeSet<NodeName>, dead: BTreeSet<NodeName>) {
         self.ownership.handle_inherited(addresses);
         self.members.heard.extend(heard);
+        self.members.inherited_deaths = dead;
     }
 
     /// The members that this speaker or its predecessors have reached by gossip.

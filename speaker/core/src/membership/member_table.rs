@@ -45,6 +45,8 @@ pub struct MemberTable {
     pods: Pods,
     /// The members that membership has reached, in this speaker or in its predecessors.
     pub(crate) heard: BTreeSet<NodeName>,
+    /// The members that the previous speaker knew as dead, until membership reaches them or their pods are not ready.
+    pub(crate) inherited_deaths: BTreeSet<NodeName>,
     /// The members that have a ready pod and that membership does not reach.
     unreachable_since: BTreeMap<NodeName, Instant>,
     /// The earliest time at which [`MemberTable::unreachable`] has a result.
@@ -61,6 +63,7 @@ impl MemberTable {
             node,
             pods: Pods::default(),
             heard: BTreeSet::new(),
+            inherited_deaths: BTreeSet::new(),
             unreachable_since: BTreeMap::new(),
             first_report: None,
             next_report: None,
@@ -79,6 +82,7 @@ impl MemberTable {
             self.find_lost_members(&mut members, membership);
             members.insert(self.node.clone(), local_member(membership, links));
         }
+        self.apply_inherited_deaths(&mut members, membership);
         members
     }
 
@@ -147,6 +151,20 @@ impl MemberTable {
             } else if is_isolated && member.liveness != Liveness::Unreachable && self.heard.contains(name) {
                 member.liveness = Liveness::Lost;
             }
+        }
+    }
+
+    /// Keeps a member dead that the previous speaker knew as dead. A new speaker needs half a second to find that death
+    /// again, and the API server shows the member's pod as ready for most of a minute.
+    fn apply_inherited_deaths(&mut self, members: &mut BTreeMap<NodeName, Member>, membership: &MembershipState) {
+        self.inherited_deaths.retain(|name| {
+            let remote = membership.snapshot().and_then(|snapshot| snapshot.members.get(name));
+            let is_reached = remote.is_some_and(|remote| remote.liveness != Liveness::Unreachable);
+            !is_reached && members.get(name).is_some_and(|member| member.liveness.counts())
+        });
+
+        for name in &self.inherited_deaths {
+            members.entry(name.clone()).and_modify(|member| member.liveness = Liveness::Dead);
         }
     }
 

@@ -158,9 +158,11 @@ impl NodeFailures {
         self.shutting_down = shutting_down.map(|(name, _)| name.clone()).collect();
     }
 
-    /// Takes the nodes that the previous speaker of this node knew as dead or returning.
-    pub fn handle_inherited(&mut self, failed: BTreeSet<NodeName>, now: Instant) {
+    /// Takes the nodes that the previous speaker of this node knew as dead or returning, and as hung. They count as
+    /// failed until this speaker's own checks have a result.
+    pub fn handle_inherited(&mut self, failed: BTreeSet<NodeName>, hung: BTreeSet<NodeName>, now: Instant) {
         self.returning_until.extend(failed.into_iter().map(|node| (node, now + RETURN_TIME)));
+        self.hung_until.extend(hung.into_iter().map(|node| (node, now + HANG_RECOVERY_TIME)));
     }
 
     /// Takes the result of a check.

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::node_rules::hangs::AffectedPods;
-use crate::view::NodeName;
+use crate::nodes::failures::{Failure, Outages};
+use crate::nodes::{Death, Rank};
+use crate::view::{NodeName, View};
 
 /// Everything that the previous speaker of this node has handed over with its membership.
 #[derive(Debug, Clone, Default)]
@@ -27,5 +29,31 @@ pub struct NodeHistory {
     pub(super) heard: BTreeSet<NodeName>,
     /// The nodes that are dead, or have just returned.
     pub(super) failed: BTreeSet<NodeName>,
+    /// The nodes whose processes hang.
+    pub(super) hung: BTreeSet<NodeName>,
+    /// The members that have left or were declared dead, and whose nodes have failed too.
+    pub(super) dead_members: BTreeSet<NodeName>,
     pub(super) affected_pods: AffectedPods,
+}
+
+impl NodeHistory {
+    /// Records the nodes that have failed now.
+    pub(super) fn add_outages(&mut self, outages: &Outages, view: &View) {
+        // A silent member whose node runs may have had its gossip port closed. The successor then asks the API server.
+        let is_only_silent = |node: &NodeName| {
+            view.node_state(node).is_down() && outages.running.contains(node) && !outages.failed.contains_key(node)
+        };
+        self.heard.retain(|node| !is_only_silent(node));
+
+        for (node, failure) in &outages.failed {
+            match failure {
+                Failure::Dead | Failure::Returning => self.failed.insert(node.clone()),
+                Failure::Hung => self.hung.insert(node.clone()),
+                Failure::ShuttingDown | Failure::TakenOut => continue,
+            };
+            if view.node_state(node).rank == Rank::Dead(Death::Down) {
+                self.dead_members.insert(node.clone());
+            }
+        }
+    }
 }

@@ -8,7 +8,7 @@ fn port(number: u16) -> SocketAddr {
 }
 
 fn history() -> NodeHistory {
-    let stored = r#"{"heard":["b","c"],"failed":["c"],"affectedPods":{"192.0.2.7":{"10.0.3.5":"c"}}}"#;
+    let stored = r#"{"heard":["b","c"],"failed":["c"],"hung":["b"],"deadMembers":["c"],"affectedPods":{"192.0.2.7":{"10.0.3.5":"c"}}}"#;
     let history = serde_json::from_str(stored).unwrap();
     assert_eq!(serde_json::to_string(&history).unwrap(), stored);
     history

@@ -178,6 +178,25 @@ fn a_member_without_a_shared_heartbeat_segment_is_never_reported() {
     }
 }
 
+#[test]
+fn inherited_death_holds_until_membership_reaches_the_member_or_its_pod_is_not_ready() {
+    let unheard = World { membership: knowing(remote(Liveness::Unreachable)), ..World::new() };
+    let heard = World { membership: knowing(remote(Liveness::ALIVE)), ..World::new() };
+    let mut without_pod = World::new();
+    without_pod.speakers.endpoints = [].into();
+
+    for later in [heard, without_pod] {
+        let mut table = MemberTable::new("a".into());
+        table.inherited_deaths.insert("b".into());
+        let mut liveness =
+            |world: &World| table.handle_observation(&world.observation(), epoch())["b"].liveness.clone();
+        assert_eq!(liveness(&World::new()), Liveness::Dead);
+        assert_eq!(liveness(&unheard), Liveness::Dead);
+        liveness(&later);
+        assert_eq!(liveness(&unheard), Liveness::ALIVE);
+    }
+}
+
 struct World {
     speakers: Speakers,
     membership: MembershipState,
