@@ -255,7 +255,6 @@ impl Driver {
     /// `previous` is the incarnation of the speaker that handed over.
     fn start_parameters(&self, previous: Option<Incarnation>) -> Start {
         let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-        let next = previous.map_or(0, |incarnation| incarnation.0.saturating_add(1));
         let boot = loop {
             // Zero is not a valid boot id.
             if let Some(boot) = BootId::new(rand::random()) {
@@ -266,7 +265,7 @@ impl Driver {
         Start {
             node: self.node.clone(),
             boot,
-            incarnation: Incarnation(seconds.max(next)),
+            incarnation: Incarnation::at_start(seconds, previous),
             address: SocketAddr::new(self.host, self.port),
             cluster: ClusterId(cluster),
             seed: rand::random(),

@@ -408,4 +408,14 @@ mod long {
     fn new_speaker_relays_nothing_to_a_node_that_has_just_shut_down() {
         replay(803_059, "nodes:6 servers:0 production routed-cluster:1", "roll-speakers+shutdown:1@760");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_that_boots_soon_after_a_rollout_takes_no_address() {
+        replay(
+            804_272,
+            "nodes:2 servers:1 production cilium lan-cluster:1",
+            "cordon:1 commit:4322+power-cut:1@11118 uncordon:1",
+        );
+    }
 }

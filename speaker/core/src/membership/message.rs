@@ -32,6 +32,13 @@ pub struct Incarnation(pub u64);
 impl Incarnation {
     /// Incarnations from here on are invalid. No node gets this far, and there must always be a next one.
     pub const TOO_HIGH: Self = Self(u64::MAX / 2);
+
+    /// The first incarnation of a speaker: the Unix time, or the next one after that of the speaker that hands over.
+    /// A rollout thus keeps the age of each member, by which a starting node tells a return from a cold start.
+    #[must_use]
+    pub fn at_start(unix_seconds: u64, previous: Option<Self>) -> Self {
+        Self(previous.map_or(unix_seconds, |previous| previous.0.saturating_add(1)))
+    }
 }
 
 /// A message between speakers. The datagram header carries the sender and its incarnation.

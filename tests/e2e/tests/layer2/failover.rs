@@ -120,7 +120,7 @@ fn no_failover_without_speaker(
 fn restore_nodes(platform: &Platform<'_>, served: &Served<'_>, dead: [&str; 2]) -> Result<()> {
     delete_pods_on(platform.lab, dead[1])?;
     if !platform.preempts()? {
-        // The survivor's speaker dates from the rollout, and no third node could confirm the second death.
+        // The survivor's speaker may still be young, and no third node could confirm the second death.
         sleep(spec::COLD_START);
     }
     let (probe, survivor) = (served.probe()?, served.wait_owner()?);

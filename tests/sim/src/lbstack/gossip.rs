@@ -104,7 +104,7 @@ impl Process {
 
     fn start_gossip(&mut self, around: &mut Surroundings<'_>) {
         let now = around.cluster.now;
-        let mut incarnation = Incarnation(1 + (now - around.cluster.epoch).as_secs());
+        let mut previous = None;
         let mut counter = MedCounter::default();
         // Only one speaker of a node has the port, even if both start together.
         if let Some(old) = &mut around.predecessor {
@@ -113,7 +113,7 @@ impl Process {
         if let Some(old) = &mut around.predecessor
             && let Some(machine) = old.gossip.stop()
         {
-            incarnation = incarnation.max(Incarnation(machine.incarnation().0 + 1));
+            previous = Some(machine.incarnation());
             counter = old.gossip.med_counter();
             let inheritance = Inheritance { addresses: old.owned.to_vec().into(), history: old.history.clone() };
             self.speaker.handle_input(Input::Inherited(inheritance), now);
@@ -124,7 +124,7 @@ impl Process {
         let start = Start {
             node: node::name(self.node).into(),
             boot,
-            incarnation,
+            incarnation: Incarnation::at_start(1 + (now - around.cluster.epoch).as_secs(), previous),
             address: socket(self.node),
             cluster: ClusterId(1),
             seed,

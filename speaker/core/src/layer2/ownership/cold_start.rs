@@ -44,7 +44,7 @@ impl ColdStart {
             Some(it.incarnation?.0.saturating_sub(oldest))
         });
         match (&mut *self, membership) {
-            // This is final, because a rollout makes all speakers young again.
+            // This is final, because a speaker is young again after a crash, or after a rollout of an earlier release.
             (_, Some(it)) if it.holding.is_some() || lead > Some(SAME_START) => *self = Self::Over,
             (Self::New, _) => *self = Self::Possible { until: now + FIT_TIMEOUT, fit_since: None },
             (Self::Possible { until, fit_since }, Some(_)) if is_verified => {
