@@ -48,7 +48,9 @@ pub(super) fn run(world: &World<'_>, injection: Injection, operation: Option<Ope
         Fault::Unplug(place) => death(world, &world.node(place), |node| unplug(world, node, injection)),
         Fault::Shutdown(place) => death(world, &world.node(place), |node| shut_down(world, node, injection)),
         Fault::Hang(place) => death(world, &world.node(place), |node| hang(world, node, injection)),
-        Fault::Firewall(place) | Fault::Flush(place) => stop_forwarding(world, &world.node(place), injection),
+        Fault::Firewall(place) | Fault::Flush(place) => {
+            stop_forwarding(world, &world.node(place), injection, operation)
+        }
         Fault::OtherAnnouncer(place) => announce_from(world, &world.node(place), length),
         Fault::SlowApi => pause_api_servers(world, Duration::from_millis(900), length).map(|()| Effects::default()),
         Fault::FrozenApi => pause_api_servers(world, length, length)
@@ -116,10 +118,16 @@ pub(super) fn hang_limit(world: &World<'_>, step: &Step, target: &Target, pod_no
     let outage = match step.fault() {
         Some(injection) if injection.is_long() && target.is_single && hits_pod(injection.fault) => injection.length,
         Some(Injection { fault: fault @ Fault::Hang(_), length, .. }) if hits_pod(fault) => length,
-        Some(injection) if injection.fault.stops_forwarding() => limits::take_out(world.size.nodes.into()),
+        Some(injection) if injection.fault.stops_forwarding() => take_out_limit(world, step.operation),
         _ => limits::take_out(3),
     };
     2 * (outage + CATCH_UP)
+}
+
+/// The probes cannot compare with a node that reboots.
+fn take_out_limit(world: &World<'_>, operation: Option<Operation>) -> Duration {
+    let is_rebooting = matches!(operation, Some(Operation::Reboot(_)));
+    limits::take_out((world.size.nodes - u8::from(is_rebooting)).into())
 }
 
 fn last_api_outage(world: &World<'_>) -> Option<Span> {
@@ -206,13 +214,18 @@ fn stay_dead(node: &str, injection: Injection) {
     sleep(injection.length / 2);
 }
 
-fn stop_forwarding(world: &World<'_>, node: &str, injection: Injection) -> Result<Effects> {
+fn stop_forwarding(
+    world: &World<'_>,
+    node: &str,
+    injection: Injection,
+    operation: Option<Operation>,
+) -> Result<Effects> {
     if !world.lab.node(node)?.has_api_server() && world.pods(OPERATORS)?.values().all(|it| it == node) {
         eprintln!("chaos: no firewall on node {node}: the guarantee needs an operator on another node");
         return Ok(Effects::default());
     }
     let unknown = status::unknown("no probe has found the fault yet");
-    let (from, limit) = (Timestamp::now(), limits::take_out(world.size.nodes.into()));
+    let (from, limit) = (Timestamp::now(), take_out_limit(world, operation));
     let is_flush = matches!(injection.fault, Fault::Flush(_));
     let fault = if is_flush { ForwardingFault::FirewallReloaded } else { ForwardingFault::Firewall };
     world.note(format_args!("node {node} stops forwarding: {fault:?}"));
