@@ -13,7 +13,8 @@ use serde_json::Value;
 use steps::limits::{CATCH_UP, FAILOVER};
 
 use super::faults::{Effects, Outage};
-use super::world::{APP, SINGLE, Target, World, eventually};
+use super::servers::has_leader;
+use super::world::{APP, SINGLE, World, eventually};
 use crate::bgp::cluster::items;
 
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -23,6 +24,7 @@ pub(super) struct History(Vec<Sample>);
 
 struct Sample {
     at: Timestamp,
+    has_controller_manager: bool,
     is_replica_terminating: bool,
     is_single_terminating: bool,
     /// The pod of [`SINGLE`] that does not terminate.
@@ -55,10 +57,10 @@ impl History {
 
     /// All outages that a step with these effects may have.
     pub(super) fn outages(&self, effects: Effects) -> Vec<Outage> {
-        let mut outages = effects.outages;
+        let mut outages = self.unseen_terminations(&effects);
+        outages.extend(effects.outages);
         outages.extend(self.without_single_pod(effects.failed_node.as_ref()));
         outages.extend(self.ends_of_flows());
-        outages.extend(effects.api_outage.into_iter().flat_map(|span| self.unseen_terminations(span)));
         outages
     }
 
@@ -83,7 +85,7 @@ impl History {
 
     /// Deletes the flows to a pod that exited unseen. They would fail a client of a later step that reuses their port.
     pub(super) fn delete_excused_flows(&self, world: &World<'_>, effects: &Effects) -> Result<()> {
-        if effects.api_outage.is_none_or(|span| self.unseen_terminations(span).is_empty()) {
+        if self.unseen_terminations(effects).is_empty() {
             return Ok(());
         }
         for netns in world.lab.all_nodes().iter().filter_map(|node| node.netns().ok()) {
@@ -110,13 +112,39 @@ impl History {
         replaced.chain(failed).map(until_ready).collect()
     }
 
-    /// A pod whose termination has just begun exits on time, although no service proxy has heard of it.
-    fn unseen_terminations(&self, Span { from, to }: Span) -> Vec<Outage> {
-        let around = || self.before(from).into_iter().chain(self.0.iter().find(|it| it.at >= to));
-        let outage = |affects: fn(&Target) -> bool, is_partial| Outage { from, to: to + CATCH_UP, affects, is_partial };
-        let replica = around().any(|it| it.is_replica_terminating).then(|| outage(|it| !it.is_single, true));
-        let single = around().any(|it| it.is_single_terminating).then(|| outage(|it| it.is_single, false));
-        replica.into_iter().chain(single).collect()
+    /// A terminating pod exits on time, although no service proxy has heard of it. That takes the API server, and a
+    /// controller manager that writes the EndpointSlices.
+    fn unseen_terminations(&self, effects: &Effects) -> Vec<Outage> {
+        let mut outages = Vec::new();
+        for Span { from, to } in effects.api_outage.into_iter().chain(self.without_controller_manager()) {
+            let first = self.before(from).map_or(from, |sample| sample.at);
+            let last = self.0.iter().find(|sample| sample.at >= to).map_or(to, |sample| sample.at);
+            let samples = Vec::from_iter(self.0.iter().filter(|sample| (first..=last).contains(&sample.at)));
+
+            let to = to + CATCH_UP;
+            if samples.iter().any(|sample| sample.is_replica_terminating) {
+                outages.push(Outage { from, to, affects: |target| !target.is_single, is_partial: true });
+            }
+            if samples.iter().any(|sample| sample.is_single_terminating) {
+                outages.push(Outage { from, to, affects: |target| target.is_single, is_partial: false });
+            }
+        }
+        outages
+    }
+
+    /// The times from the last sample with a controller manager to the next such sample.
+    fn without_controller_manager(&self) -> Vec<Span> {
+        let mut spans = Vec::new();
+        let mut lost_at = None;
+        for (earlier, sample) in self.0.iter().zip(self.0.iter().skip(1)) {
+            if !sample.has_controller_manager {
+                lost_at.get_or_insert(earlier.at);
+            } else if let Some(from) = lost_at.take() {
+                spans.push(Span { from, to: sample.at });
+            }
+        }
+        spans.extend(lost_at.map(|from| Span { from, to: Timestamp::now() }));
+        spans
     }
 
     fn before(&self, at: Timestamp) -> Option<&Sample> {
@@ -137,6 +165,7 @@ impl Sample {
         };
         Ok(Self {
             at: Timestamp::now(),
+            has_controller_manager: has_leader(world, "kube-controller-manager")?,
             is_replica_terminating: find(APP, true).is_some(),
             is_single_terminating: find(SINGLE, true).is_some(),
             single: find(SINGLE, false).map(|pod| Pod {

@@ -70,10 +70,19 @@ pub(super) fn disconnect_etcd(world: &World<'_>, name: &str) -> Result<()> {
 
 /// Checks that a controller manager and a scheduler lead. Otherwise an evicted pod would stay in its EndpointSlices.
 pub(super) fn ensure_leaders(world: &World<'_>) -> Result<()> {
-    for program in ELECTED.into_iter().filter(|_| world.size.servers > 0) {
-        let lease = world.lab.get_json(&["lease", "-n", "kube-system", program])?;
-        let renewed: Timestamp = lease["spec"]["renewTime"].as_str().context("the Lease has no holder")?.parse()?;
-        ensure!(Timestamp::now().duration_since(renewed) <= LEASE_AGE, "no {program} has led since {renewed}");
+    for program in ELECTED {
+        ensure!(has_leader(world, program)?, "no {program} has renewed its Lease");
     }
     Ok(())
+}
+
+/// Without servers among the nodes, the lab runs one of each program, which needs no election.
+pub(super) fn has_leader(world: &World<'_>, program: &str) -> Result<bool> {
+    if world.size.servers == 0 {
+        return Ok(true);
+    }
+
+    let lease = world.lab.get_json(&["lease", "-n", "kube-system", program])?;
+    let renewed: Timestamp = lease["spec"]["renewTime"].as_str().context("the Lease has no holder")?.parse()?;
+    Ok(Timestamp::now().duration_since(renewed) <= LEASE_AGE)
 }
