@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crds::speaker::SessionState;
 
-use crate::model::node;
+use crate::model::node::{self, NodeId};
+use crate::model::{Cluster, Service};
 use crate::world::World;
 
 /// After the repair, every warning clears within this time.
@@ -66,6 +67,9 @@ pub(crate) fn problem(world: &World) -> Option<String> {
         if !service.is_local && cluster.entry_nodes(service).iter().any(|node| cluster.avoids_pod(*node, service)) {
             return Some(format!("a pod of {} stays avoided", service.name));
         }
+        if let Some(node) = node_without_route(cluster, service) {
+            return Some(format!("node {} has a pod of {} and no route", node::name(node), service.name));
+        }
         // With direct server return, the node of the only pod gets no answer from it.
         let lacks_prober = api.nodes.len() == 1 || (api.nodes.len() == 2 && cluster.layout.has_cilium());
         for condition in [&conditions.announced, &conditions.reachable] {
@@ -84,4 +88,20 @@ pub(crate) fn problem(world: &World) -> Option<String> {
         .iter()
         .find(|warning| !is_lasting(&warning.reason))
         .map(|warning| format!("the stack has the warning {}", warning.reason))
+}
+
+/// A node that should route a `Local` Service: it is not cordoned, and has a ready pod of each Service of the address.
+fn node_without_route(cluster: &Cluster, service: &Service) -> Option<NodeId> {
+    if !service.is_routed || !service.is_local {
+        return None;
+    }
+
+    let address = service.socket.ip();
+    let has_all_pods = |node: NodeId| {
+        let mut holders = cluster.services.iter().filter(|holder| holder.socket.ip() == address);
+        holders
+            .all(|holder| cluster.api.endpoints(holder.workload).iter().any(|pod| pod.node == node && pod.is_ready()))
+    };
+    let mut open_nodes = cluster.api.nodes.iter().filter(|(_, object)| !object.is_cordoned).map(|(node, _)| *node);
+    open_nodes.find(|node| has_all_pods(*node) && !cluster.router.has_route(*node, address))
 }
