@@ -18,6 +18,8 @@ use crate::world::World;
 
 /// The model's kubelet starts a pod within this time.
 const POD_START: Duration = Duration::from_secs(3);
+/// Nodes that boot together share the layer-2 addresses. The model's last node is fit after 10 s, and preempts for 4 s.
+const COLD_START: Duration = Duration::from_secs(14);
 
 pub(super) struct Prediction {
     node: NodeId,
@@ -86,7 +88,8 @@ impl Prediction {
                     && !is_leaving(open.first_node)
                     && (self.until.is_none() || open.first_node != self.node)
             });
-            let broken = spared.find(|open| matches!(open.state, State::Reset { at } if self.from < at));
+            let from = if service.is_routed { self.from } else { self.from.max(cluster.epoch + COLD_START) };
+            let broken = spared.find(|open| matches!(open.state, State::Reset { at } if from < at));
             if let Some(open) = broken
                 && !loss.is_some_and(|loss| loss.breaks_connections)
             {
