@@ -418,4 +418,10 @@ mod long {
             "cordon:1 commit:4322+power-cut:1@11118 uncordon:1",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn new_node_relays_nothing_to_a_server_that_has_just_shut_down() {
+        replay(810_023, "nodes:3 servers:1 production routed-cluster:2", "new-node:1 new-node:2+4s-shutdown:0@2819");
+    }
 }

@@ -42,7 +42,7 @@ pub use wire::{ClusterId, MAX_PAYLOAD, MAX_RECORD};
 
 use adapter::{Effects, Foca, Relay, Shared};
 use datagram::Datagram;
-use exchange::{Reply, Schedule};
+use exchange::{FAST_THRESHOLD, Reply, Schedule};
 use output::Outputs;
 use suspicions::{Cause, Step};
 use table::{Comparison, Table};
@@ -370,14 +370,13 @@ impl Gossip {
         let sums = self.shared.table.sums();
         self.send_packet(to, &SyncPacket::Sums(sums));
 
-        // A seed that is still unknown after the join may have left before this node started. The sums omit such a
-        // member, and the API server can list its pod as ready for most of a minute.
-        if self.fast_join_until <= now {
-            let unknown = self.seeds.keys().copied().filter(|node| self.shared.table.get(*node).is_none());
-            let wanted = unknown.sample(&mut self.rng, DIGEST_STAMPS);
-            if !wanted.is_empty() {
-                self.send_packet(to, &SyncPacket::Want(wanted));
-            }
+        // An unknown seed may have left before this node started. The sums omit such a member, and the API server can
+        // list its pod as ready for most of a minute. While the join still lacks many members, the digests bring them.
+        let unknown = Vec::from_iter(self.seeds.keys().copied().filter(|node| self.shared.table.get(*node).is_none()));
+        let is_joining = now < self.fast_join_until && unknown.len() >= FAST_THRESHOLD;
+        if !unknown.is_empty() && !is_joining {
+            let wanted = unknown.into_iter().sample(&mut self.rng, DIGEST_STAMPS);
+            self.send_packet(to, &SyncPacket::Want(wanted));
         }
     }
 

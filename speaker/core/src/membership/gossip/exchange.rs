@@ -26,7 +26,7 @@ use crate::membership::message::NodeId;
 /// The most digests sent in reply to one `Sums`.
 pub(super) const MAX_DIGESTS: usize = 2;
 /// A node that lacks this many entries starts the next round early.
-const FAST_THRESHOLD: usize = 8;
+pub(super) const FAST_THRESHOLD: usize = 8;
 /// Time between early rounds: several round trips on a shared network.
 const FAST_INTERVAL: Duration = Duration::from_millis(50);
 

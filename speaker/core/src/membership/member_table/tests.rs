@@ -183,7 +183,7 @@ fn inherited_death_holds_until_membership_reaches_the_member_or_its_pod_is_not_r
     let unheard = World { membership: knowing(remote(Liveness::Unreachable)), ..World::new() };
     let heard = World { membership: knowing(remote(Liveness::ALIVE)), ..World::new() };
     let mut without_pod = World::new();
-    without_pod.speakers.endpoints = [].into();
+    without_pod.speakers.endpoints = [pod("a", true)].into();
 
     for later in [heard, without_pod] {
         let mut table = MemberTable::new("a".into());
