@@ -83,7 +83,7 @@ impl Allowance {
         if !service.is_local && self.entry_nodes.iter().any(|node| cluster.proxy_syncs(*node, service)) {
             return None;
         }
-        if self.proxy_may_lag(cluster, service, events) {
+        if self.proxy_may_lag(cluster, service, events) || self.speaker_may_lag(cluster, service, events) {
             self.allow_until(cluster.now + FAILOVER);
             return None;
         }
@@ -144,6 +144,20 @@ impl Allowance {
             | Fault::OtherAnnouncer(_)
             | Fault::RouterRestart => false,
         }
+    }
+
+    /// Whether clients enter a node that has lost its pod while it was cut off, and the only server has rebooted since.
+    /// The node's service proxy may then learn of that loss before its speaker does.
+    fn speaker_may_lag(&self, cluster: &Cluster, service: &Service, events: &Events) -> bool {
+        let Some(fault) = events.fault.filter(|fault| fault.injection.fault.is_absence()) else { return false };
+        let Some(victim) = fault.victim.filter(|node| self.entry_nodes.contains(node)) else { return false };
+        let Some(server) = events.stopped_node.map(|node| &cluster.nodes[node]) else { return false };
+
+        let is_only_server = server.is_server && cluster.layout.size.servers == 1;
+        let has_just_returned = server.booted_at.is_some_and(|booted_at| {
+            fault.from < booted_at && (booted_at..=booted_at + node::API_SERVER_START + CATCH_UP).contains(&cluster.now)
+        });
+        is_only_server && has_just_returned && !can_serve(cluster, service, victim)
     }
 
     /// If a commit may cut the clients off now: for how long after its end it may still do so.
