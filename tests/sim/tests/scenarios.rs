@@ -424,4 +424,14 @@ mod long {
     fn new_node_relays_nothing_to_a_server_that_has_just_shut_down() {
         replay(810_023, "nodes:3 servers:1 production routed-cluster:2", "new-node:1 new-node:2+4s-shutdown:0@2819");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn new_speaker_of_two_notices_a_hang_that_has_just_begun() {
+        replay(
+            850_657,
+            "nodes:2 servers:1 recommended api-server lan-cluster:1 lan-cluster:1",
+            "roll-speakers+hang:1@1383",
+        );
+    }
 }

@@ -39,9 +39,11 @@ pub struct NodeHistory {
 impl NodeHistory {
     /// Records the nodes that have failed now.
     pub(super) fn add_outages(&mut self, outages: &Outages, view: &View) {
-        // A silent member whose node runs may have had its gossip port closed. The successor then asks the API server.
+        // A silent member whose kubelet responds may have had its gossip port closed. The successor then asks the API
+        // server. A node that is still awaited has answered only with its kernel, and may hang.
         let is_only_silent = |node: &NodeName| {
-            view.node_state(node).is_down() && outages.running.contains(node) && !outages.failed.contains_key(node)
+            let runs = outages.running.contains(node) && !outages.awaited.contains_key(node);
+            runs && view.node_state(node).is_down() && !outages.failed.contains_key(node)
         };
         self.heard.retain(|node| !is_only_silent(node));
 
