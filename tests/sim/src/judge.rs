@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use steps::{Fault, Injection, Operation, Step, limits};
 
 use crate::layout::{Profile, Protections};
+use crate::model::api::Reach;
 use crate::model::clients::Connection;
 use crate::model::node::{self, NodeId};
 use crate::model::{Cluster, Service, TICK, router, trace};
@@ -136,7 +137,11 @@ impl Experience {
         };
         // A marked pod returns with its kubelet's next sync, which matters only if the other pods have failed meanwhile.
         let awaits_kubelet = !has_pod && cluster.pods_of(service.workload).any(|pod| pod.status.is_marked);
-        if is_chance || awaits_kubelet {
+        // A service proxy may or may not hear of a pod's replacement just before the API server freezes.
+        let has_missed_replacement = cluster.api_on_segment() != Reach::Answers
+            && cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_terminating)
+            && cluster.entry_nodes(service).iter().any(|node| cluster.proxy_lags(*node, service));
+        if is_chance || awaits_kubelet || has_missed_replacement {
             self.lost_by_chance += TICK.mul_f64(share);
         }
     }
