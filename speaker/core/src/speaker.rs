@@ -13,8 +13,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::layer2::announcer::{self, Announcer, Observation, TICK};
+use crate::membership::member_table::InheritedMembers;
 use crate::node_rules::relay::{self, self_test::SelfTest};
-use crate::nodes::failures::NodeFailures;
+use crate::nodes::failures::{InheritedFailures, NodeFailures};
 use crate::view::View;
 
 mod agenda;
@@ -171,8 +172,10 @@ impl Speaker {
                 self.agenda.request_all([Stage::Election, Stage::Routes], now);
             }
             Input::Inherited(Inheritance { addresses, history }) => {
-                self.announcer.handle_inherited(addresses, history.heard, history.dead_members);
-                self.failures.handle_inherited(history.failed, history.hung, now);
+                let members = InheritedMembers { heard: history.heard, dead: history.dead_members };
+                let failures = InheritedFailures { dead_or_returning: history.failed, hung: history.hung };
+                self.announcer.handle_inherited(addresses, members);
+                self.failures.handle_inherited(failures, now);
                 self.resets.hangs.handle_inherited(history.affected_pods, now);
             }
             Input::Responder(interface, event) => self.announcer.handle_event(&interface, &event, now),

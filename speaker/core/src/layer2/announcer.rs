@@ -23,7 +23,7 @@ use super::responder::{self, Members};
 use crate::fitness::{Cause, Verdict};
 use crate::incremental::{AddressSet, Tracker};
 use crate::mac::Mac;
-use crate::membership::member_table::{self, MemberTable};
+use crate::membership::member_table::{self, InheritedMembers, MemberTable};
 use crate::membership::{MembershipInput, MembershipState};
 use crate::nodes::availability::{ApiServerChange, AvailabilityTracker};
 use crate::nodes::catch_up;
@@ -306,12 +306,11 @@ impl Announcer {
         }
     }
 
-    /// Takes the addresses that the previous speaker on this node owned, its [`Announcer::heard_members`], and the members
-    /// that it knew as dead. They count from the next observation on.
-    pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>, heard: BTreeSet<NodeName>, dead: BTreeSet<NodeName>) {
+    /// Takes the addresses that the previous speaker on this node owned, and what it knew about the members. Both count
+    /// from the next observation on.
+    pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>, members: InheritedMembers) {
         self.ownership.handle_inherited(addresses);
-        self.members.heard.extend(heard);
-        self.members.inherited_deaths = dead;
+        self.members.handle_inherited(members);
     }
 
     /// The members that this speaker or its predecessors have reached by gossip.

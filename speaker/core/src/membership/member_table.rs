@@ -38,6 +38,15 @@ pub struct Observation<'a> {
     pub is_ready: bool,
 }
 
+/// What the previous speaker of this node knew about the members.
+#[derive(Debug)]
+pub struct InheritedMembers {
+    /// The members that membership had reached.
+    pub heard: BTreeSet<NodeName>,
+    /// The members that were dead.
+    pub dead: BTreeSet<NodeName>,
+}
+
 /// Tracks the state of every speaker in the cluster.
 #[derive(Debug)]
 pub struct MemberTable {
@@ -46,7 +55,7 @@ pub struct MemberTable {
     /// The members that membership has reached, in this speaker or in its predecessors.
     pub(crate) heard: BTreeSet<NodeName>,
     /// The members that the previous speaker knew as dead, until membership reaches them or their pods are not ready.
-    pub(crate) inherited_deaths: BTreeSet<NodeName>,
+    inherited_deaths: BTreeSet<NodeName>,
     /// The members that have a ready pod and that membership does not reach.
     unreachable_since: BTreeMap<NodeName, Instant>,
     /// The earliest time at which [`MemberTable::unreachable`] has a result.
@@ -68,6 +77,12 @@ impl MemberTable {
             first_report: None,
             next_report: None,
         }
+    }
+
+    /// Takes the knowledge of the previous speaker, which counts from the next observation on.
+    pub fn handle_inherited(&mut self, inherited: InheritedMembers) {
+        self.heard.extend(inherited.heard);
+        self.inherited_deaths = inherited.dead;
     }
 
     /// Updates the table and returns all members, including this node. Each is `Ready` or `Draining`;
@@ -144,9 +159,7 @@ impl MemberTable {
         let is_isolated = !hears_any && !membership.unconfirmed_on.is_empty();
 
         for (name, member) in members {
-            let is_reached =
-                membership.members.get(name).is_some_and(|remote| remote.liveness != Liveness::Unreachable);
-            if is_reached && !membership.has_heard_nobody {
+            if membership.has_reached(name) && !membership.has_heard_nobody {
                 self.heard.insert(name.clone());
             } else if is_isolated && member.liveness != Liveness::Unreachable && self.heard.contains(name) {
                 member.liveness = Liveness::Lost;
@@ -158,8 +171,7 @@ impl MemberTable {
     /// again, and the API server shows the member's pod as ready for most of a minute.
     fn apply_inherited_deaths(&mut self, members: &mut BTreeMap<NodeName, Member>, membership: &MembershipState) {
         self.inherited_deaths.retain(|name| {
-            let remote = membership.snapshot().and_then(|snapshot| snapshot.members.get(name));
-            let is_reached = remote.is_some_and(|remote| remote.liveness != Liveness::Unreachable);
+            let is_reached = membership.snapshot().is_some_and(|snapshot| snapshot.has_reached(name));
             !is_reached && members.get(name).is_some_and(|member| member.liveness.counts())
         });
 

@@ -45,6 +45,11 @@ pub struct MembershipSnapshot {
 }
 
 impl MembershipSnapshot {
+    /// Whether membership has a result of its own for a member, alive or not.
+    pub(super) fn has_reached(&self, name: &NodeName) -> bool {
+        self.members.get(name).is_some_and(|remote| remote.liveness != Liveness::Unreachable)
+    }
+
     /// Whether another node may answer for addresses without this node knowing, so that it must probe before a
     /// takeover.
     ///

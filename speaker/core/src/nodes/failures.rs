@@ -73,6 +73,15 @@ pub struct Outages {
     pub stale_sessions: StaleSessions,
 }
 
+/// The other nodes that the previous speaker of this node knew as failed.
+#[derive(Debug)]
+pub struct InheritedFailures {
+    /// See [`Failure::Dead`] and [`Failure::Returning`].
+    pub dead_or_returning: BTreeSet<NodeName>,
+    /// See [`Failure::Hung`].
+    pub hung: BTreeSet<NodeName>,
+}
+
 /// A request to connect to a kubelet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KubeletCheck {
@@ -158,11 +167,11 @@ impl NodeFailures {
         self.shutting_down = shutting_down.map(|(name, _)| name.clone()).collect();
     }
 
-    /// Takes the nodes that the previous speaker of this node knew as dead or returning, and as hung. They count as
-    /// failed until this speaker's own checks have a result.
-    pub fn handle_inherited(&mut self, failed: BTreeSet<NodeName>, hung: BTreeSet<NodeName>, now: Instant) {
-        self.returning_until.extend(failed.into_iter().map(|node| (node, now + RETURN_TIME)));
-        self.hung_until.extend(hung.into_iter().map(|node| (node, now + HANG_RECOVERY_TIME)));
+    /// Takes the failures that the previous speaker of this node knew. They count until this speaker's own checks have
+    /// a result.
+    pub fn handle_inherited(&mut self, inherited: InheritedFailures, now: Instant) {
+        self.returning_until.extend(inherited.dead_or_returning.into_iter().map(|node| (node, now + RETURN_TIME)));
+        self.hung_until.extend(inherited.hung.into_iter().map(|node| (node, now + HANG_RECOVERY_TIME)));
     }
 
     /// Takes the result of a check.
