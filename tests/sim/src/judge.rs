@@ -138,10 +138,12 @@ impl Experience {
         // A marked pod returns with its kubelet's next sync, which matters only if the other pods have failed meanwhile.
         let awaits_kubelet = !has_pod && cluster.pods_of(service.workload).any(|pod| pod.status.is_marked);
         // A service proxy may or may not hear of a pod's replacement just before the API server freezes.
-        let has_missed_replacement = cluster.api_on_segment() != Reach::Answers
-            && cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_terminating)
-            && cluster.entry_nodes(service).iter().any(|node| cluster.proxy_lags(*node, service));
-        if is_chance || awaits_kubelet || has_missed_replacement {
+        let has_missed_replacement = || {
+            cluster.api_on_segment() != Reach::Answers
+                && cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_terminating)
+                && cluster.entry_nodes(service).iter().any(|node| cluster.proxy_lags(*node, service))
+        };
+        if is_chance || awaits_kubelet || has_missed_replacement() {
             self.lost_by_chance += TICK.mul_f64(share);
         }
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crds::speaker::SessionState;
 
+use super::new_connections::can_serve;
 use crate::model::node::{self, NodeId};
 use crate::model::{Cluster, Service};
 use crate::world::World;
@@ -99,8 +100,7 @@ fn node_without_route(cluster: &Cluster, service: &Service) -> Option<NodeId> {
     let address = service.socket.ip();
     let has_all_pods = |node: NodeId| {
         let mut holders = cluster.services.iter().filter(|holder| holder.socket.ip() == address);
-        holders
-            .all(|holder| cluster.api.endpoints(holder.workload).iter().any(|pod| pod.node == node && pod.is_ready()))
+        holders.all(|holder| can_serve(cluster, holder, node))
     };
     let mut open_nodes = cluster.api.nodes.iter().filter(|(_, object)| !object.is_cordoned).map(|(node, _)| *node);
     open_nodes.find(|node| has_all_pods(*node) && !cluster.router.has_route(*node, address))

@@ -293,7 +293,7 @@ fn possible_nodes(cluster: &Cluster, service: &Service) -> usize {
 }
 
 /// Whether the Service's traffic policy admits the node.
-fn can_serve(cluster: &Cluster, service: &Service, node: NodeId) -> bool {
+pub(super) fn can_serve(cluster: &Cluster, service: &Service, node: NodeId) -> bool {
     !service.is_local || cluster.api.endpoints(service.workload).iter().any(|pod| pod.node == node && pod.is_ready())
 }
 
