@@ -186,12 +186,13 @@ mod long {
         );
     }
 
-    /// A slow API server lets the cold start pass before the reboot, and the hold-down after it.
+    /// A slow API server lets the cold start pass before the reboot, and the hold-down after it. Each node has a pod,
+    /// because an address would follow its only one.
     #[test]
     #[ignore = "slow without optimization; `make test-long` runs it"]
     fn node_gets_no_address_back_after_a_clean_reboot() {
         assert_eq!(
-            entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:1", "+40s-slow-api reboot:2 +slow-api"),
+            entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:3", "+40s-slow-api reboot:2 +slow-api"),
             ["c", "a"]
         );
     }
@@ -200,7 +201,7 @@ mod long {
     #[ignore = "slow without optimization; `make test-long` runs it"]
     fn node_gets_no_address_back_after_a_power_cut() {
         assert_eq!(
-            entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:1", "+40s-slow-api +power-cut:2 +slow-api"),
+            entry_nodes(1, "nodes:3 servers:1 recommended lan-cluster:3", "+40s-slow-api +power-cut:2 +slow-api"),
             ["c", "a"]
         );
     }
