@@ -435,4 +435,10 @@ mod long {
             "roll-speakers+hang:1@1383",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn drained_node_that_was_cut_off_takes_no_address_for_an_ended_pod() {
+        replay(862_054, "nodes:3 servers:1 production lan-cluster:1", "cordon:0 +unplug:1@1945 drain:2+unplug:2@453");
+    }
 }

@@ -51,14 +51,14 @@ impl<'a> Affinity<'a> {
 
     /// Whether a node that defers to others makes an exception for this address.
     ///
-    /// A node in hold-down only keeps the address. It takes none from another owner, because its service proxy may not
-    /// know the pod yet. Only the node itself can tell that it has seen the pod start.
+    /// Such a node only keeps the address. It takes none from another owner, because it may have been cut off and have
+    /// missed a change of the pods. Only the node itself can tell that it has seen the pod start.
     pub(super) fn stays_on(self, holding: &Holding<'_>, node: &NodeState<'_>, owner: Option<&NodeName>) -> bool {
         if !holding.has_all_pods_on(node.name) {
             return false;
         }
-        if node.is_draining() {
-            return node.awaits_eviction();
+        if node.is_draining() && !node.awaits_eviction() {
+            return false;
         }
 
         let has_seen_pod_start = *node.name == self.view.node && self.view.unused.contains(&holding.address);
