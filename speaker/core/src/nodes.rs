@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use resolved::Family;
 
-use crate::eligibility::{Holding, Prospect};
+use crate::eligibility::{Arriving, EndpointState, Holding, Prospect};
 use crate::view::{Availability, Cause, Liveness, MemberRecord, Node, NodeFault, NodeName, Sessions, View};
 
 pub mod availability;
@@ -113,7 +113,20 @@ impl NodeState<'_> {
 
     /// Whether the pods that the EndpointSlices list on the node are probably gone, also after its boot.
     pub(crate) fn has_lost_pods(&self) -> bool {
-        self.is_down() || self.record.is_some_and(|record| record.fault == Some(NodeFault::Booting))
+        self.is_down() || self.is_booting()
+    }
+
+    fn is_booting(&self) -> bool {
+        self.record.is_some_and(|record| record.fault == Some(NodeFault::Booting))
+    }
+
+    /// The state of the node's endpoints of an address. Those of a booting node count as new: the EndpointSlices or its
+    /// service proxy may still have the pods from before its boot.
+    pub(crate) fn endpoint_state(&self, holding: &Holding<'_>, arriving: &Arriving) -> EndpointState {
+        if self.is_booting() && holding.local().next().is_some() {
+            return EndpointState::Arriving;
+        }
+        holding.endpoint_state(self.name, arriving)
     }
 
     /// Whether the node forwards, and means to keep its routes.

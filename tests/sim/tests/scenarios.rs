@@ -441,4 +441,10 @@ mod long {
     fn drained_node_that_was_cut_off_takes_no_address_for_an_ended_pod() {
         replay(862_054, "nodes:3 servers:1 production lan-cluster:1", "cordon:0 +unplug:1@1945 drain:2+unplug:2@453");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn booting_node_gets_no_route_in_a_rolling_update() {
+        replay(5_001_261, "nodes:3 servers:1 production routed-local:2", "roll-application+1s-shutdown:0@3419");
+    }
 }

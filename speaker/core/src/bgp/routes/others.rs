@@ -124,7 +124,7 @@ impl<'a, 'c> Others<'a, 'c> {
     }
 
     fn endpoints(&self, node: &NodeState<'_>) -> EndpointState {
-        self.holding.endpoint_state(node.name, &self.cluster.view.arriving)
+        node.endpoint_state(self.holding, &self.cluster.view.arriving)
     }
 
     /// Sorted by name.

@@ -228,7 +228,7 @@ impl<'a, 'c> Ballot<'a, 'c> {
         }
         let best = self.winner()?.0.path.endpoints;
         let soon = Self { promotion: Some((EndpointState::Arriving, best)), current_owner: None, ..*self };
-        (self.endpoints(soon.winner()?.1.node.name) != best).then_some(best)
+        (self.endpoints(&soon.winner()?.1.node) != best).then_some(best)
     }
 
     /// Whether this node must monitor an address that it leaves to `owner`: it would win if the current owner were the
@@ -268,7 +268,7 @@ impl<'a, 'c> Ballot<'a, 'c> {
                 is_api_server_failing: self.is_api_server && node.is_api_server_failing(),
                 is_network_unavailable: node.is_network_unavailable(),
                 is_fallback,
-                endpoints: if self.is_local { self.endpoints(node.name) } else { EndpointState::Steady },
+                endpoints: if self.is_local { self.endpoints(node) } else { EndpointState::Steady },
             },
             prospect: if self.keeps_address(node) { Prospect::Works } else { node.prospect(self.holding) },
             defers: node.defers(self.holding.address) && !stays_with_pods(),
@@ -291,10 +291,10 @@ impl<'a, 'c> Ballot<'a, 'c> {
         }
     }
 
-    fn endpoints(&self, node: &NodeName) -> EndpointState {
+    fn endpoints(&self, node: &NodeState<'_>) -> EndpointState {
         let view = self.cluster.view;
-        let state = self.holding.endpoint_state(node, &view.arriving);
-        let may_wait = || state != EndpointState::Terminating || self.holding.is_listed(node, &view.departing);
+        let state = node.endpoint_state(self.holding, &view.arriving);
+        let may_wait = || state != EndpointState::Terminating || self.holding.is_listed(node.name, &view.departing);
         self.promotion.filter(|(from, _)| *from == state && may_wait()).map_or(state, |(_, to)| to)
     }
 
