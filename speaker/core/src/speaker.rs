@@ -337,6 +337,7 @@ impl Speaker {
             membership: &known.membership,
             links: &observed.host.links,
             fitness: health.verdict,
+            has_unconfirmed_endpoints: health.has_unconfirmed_endpoints,
             api_server_not_ready: known.is_api_server_failing(),
             is_ready: known.is_ready,
         };

@@ -447,4 +447,10 @@ mod long {
     fn booting_node_gets_no_route_in_a_rolling_update() {
         replay(5_001_261, "nodes:3 servers:1 production routed-local:2", "roll-application+1s-shutdown:0@3419");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn booted_node_takes_a_local_address_only_once_its_proxy_has_the_pod() {
+        replay(5_001_432, "nodes:3 servers:3 production cilium lan-local-shared:2", "drain:2 cordon:1+shutdown:0@3482");
+    }
 }

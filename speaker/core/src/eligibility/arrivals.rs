@@ -5,8 +5,8 @@
 //! waits for [`PROGRAMMING_TIME`] if it cannot connect. Speakers get their answers at slightly different times, which a
 //! layer-2 handover and the overlap of routes cover.
 //!
-//! The endpoints that a Service has when it is first seen do not count as new, except [for the routes of a node that may
-//! have just booted](Arrivals::handle_start). `Cluster` Services are not tracked, because any node forwards to any of
+//! The endpoints that a Service has when it is first seen do not count as new, except [on a node that may have just
+//! booted](Arrivals::handle_start). `Cluster` Services are not tracked, because any node forwards to any of
 //! their endpoints.
 
 use std::collections::BTreeMap;
@@ -80,8 +80,8 @@ pub struct Arrivals {
 }
 
 impl Arrivals {
-    /// Takes the first Services of a speaker that replaces no other. Its own node's endpoints count as new for its
-    /// routes, because they may have become ready a moment ago, as they do after a boot.
+    /// Takes the first Services of a speaker that replaces no other. Its own node's endpoints may have become ready a
+    /// moment ago, as they do after a boot. They count as new for its routes, and it probes before it takes an address.
     pub fn handle_start(&mut self, services: &Services, own: &NodeName, now: Instant) {
         for service in services.iter().filter(|service| service.traffic_policy == TrafficPolicy::Local) {
             if families(service).any(|endpoints| endpoints.on(own)) {
@@ -153,7 +153,13 @@ impl Arrivals {
         nodes
     }
 
-    /// The same for the routes of the node `own`, for which other nodes arrive a little later. A node that takes an
+    /// Whether this node's service proxy may not know an endpoint that [the first Services](Arrivals::handle_start) had.
+    #[must_use]
+    pub fn is_starting(&self) -> bool {
+        self.new.values().flat_map(BTreeMap::values).any(|arrival| !arrival.is_shared)
+    }
+
+    /// [`Arrivals::nodes`] for the routes of the node `own`, for which other nodes arrive a little later. A node that takes an
     /// address over then starts before the previous one stops, although the two do not hear each other.
     #[must_use]
     pub fn nodes_for_routes(&self, own: &NodeName) -> Arriving {

@@ -176,6 +176,7 @@ impl Speaker {
         let link = |(interface, index)| announcer::Link { interface, index, can_answer: true, is_bond_port: false };
         let observation = Observation {
             relays: false,
+            has_unconfirmed_endpoints: false,
             is_cordoned: false,
             view,
             speakers: &world.speakers(),

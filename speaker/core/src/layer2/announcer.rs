@@ -63,6 +63,9 @@ pub struct Observation<'a> {
     pub links: &'a [Link],
     /// The fitness of this node.
     pub fitness: Verdict,
+    /// Whether this speaker has just started, and its service proxy may not know all `Local` endpoints of this node. The
+    /// other nodes may have seen those appear, and an owner then keeps its address until they are programmed.
+    pub has_unconfirmed_endpoints: bool,
     /// Whether only a cordon or a taint drains this node.
     pub is_cordoned: bool,
     /// See [`MemberRecord::relays`].
@@ -223,6 +226,7 @@ impl Announcer {
         self.link_ups.handle_links(links::usable(links, &view.configuration), now);
         // The endpoints in a view that was restored from disk may predate this node's reboot.
         let owners_unverified = speakers.restored
+            || observation.has_unconfirmed_endpoints
             || self.link_ups.is_recent()
             || view.live_nodes().any(|(node, _)| node.keeps_addresses())
             || membership.snapshot().is_some_and(|it| it.has_unverified_owners(&view.node, &view.members));

@@ -157,6 +157,7 @@ impl Speaker {
         };
         let observation = Observation {
             relays: false,
+            has_unconfirmed_endpoints: false,
             is_cordoned: false,
             view: site.view(&self.node),
             speakers: &site.speakers,
