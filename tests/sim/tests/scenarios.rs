@@ -453,4 +453,10 @@ mod long {
     fn booted_node_takes_a_local_address_only_once_its_proxy_has_the_pod() {
         replay(5_001_432, "nodes:3 servers:3 production cilium lan-local-shared:2", "drain:2 cordon:1+shutdown:0@3482");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn joining_node_relays_past_a_node_that_shuts_down() {
+        replay(5_002_505, "nodes:3 servers:0 production bfd routed-cluster:1", "new-node:1+7s-shutdown:0@1487");
+    }
 }
