@@ -459,4 +459,14 @@ mod long {
     fn joining_node_relays_past_a_node_that_shuts_down() {
         replay(5_002_505, "nodes:3 servers:0 production bfd routed-cluster:1", "new-node:1+7s-shutdown:0@1487");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn hung_servers_marked_pod_is_avoided_without_the_api_server() {
+        replay(
+            864_107,
+            "nodes:3 servers:3 production lan-cluster:2 lan-cluster:1 lan-cluster:1",
+            "reboot:0+5s-hang:1@5168",
+        );
+    }
 }

@@ -15,8 +15,8 @@ use ipnet::IpNet;
 use super::{Action, Chain, DataPath, Match, PortSet, Rule, StaleFlows, Table};
 use crate::bgp::Family;
 use crate::incremental::Tracker;
-use crate::nodes::failures::FailedNodes;
-use crate::view::{Port, PortName, Service, TrafficPolicy, View};
+use crate::nodes::failures::{FailedNodes, Failure};
+use crate::view::{NodeName, Port, PortName, Service, TrafficPolicy, View};
 
 /// How long kube-proxy may use a pod that has left its EndpointSlice. If its API server has died too, it gives up that
 /// connection after 45 s, and then lists again.
@@ -108,6 +108,22 @@ impl Choice {
         (next.differs_from_proxy() || !next.silent.is_empty()).then_some(next)
     }
 
+    /// Counts the unready pods of nodes that have just proved to hang as removed. That proof takes a second, so the
+    /// operator can mark them first. kube-proxy misses that change if its API server is on the hung node.
+    fn add_marked_pods(
+        &mut self,
+        service: &Service,
+        (address, name): (IpAddr, PortName),
+        newly_hung: &BTreeSet<NodeName>,
+        now: Instant,
+    ) {
+        for (pod, node) in service.backends.unready_pods(address, name) {
+            if node.is_some_and(|node| newly_hung.contains(node)) {
+                self.removed.entry(pod).or_insert(now + PROXY_LAG);
+            }
+        }
+    }
+
     fn differs_from_proxy(&self) -> bool {
         !self.avoided.is_empty() || !self.removed.is_empty()
     }
@@ -152,11 +168,17 @@ pub struct Avoidance {
     tracker: Tracker<FailedNodes>,
     choices: BTreeMap<IpAddr, BTreeMap<Port, Choice>>,
     stale: StaleFlows,
+    /// The nodes that were hung in the last call.
+    hung: BTreeSet<NodeName>,
 }
 
 impl Avoidance {
     /// Evaluates the addresses that have changed since the last call.
     pub fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) {
+        let hung = failed.iter().filter(|(_, failure)| **failure == Failure::Hung).map(|(node, _)| node.clone());
+        let hung_before = std::mem::replace(&mut self.hung, hung.collect());
+        let newly_hung = &self.hung - &hung_before;
+
         if failed.is_empty() && self.choices.is_empty() {
             self.tracker = Tracker::default();
             return;
@@ -166,7 +188,8 @@ impl Avoidance {
             let mut earlier = self.choices.remove(&address).unwrap_or_default();
             for service in view.services.holders(address) {
                 for &(port, name) in &service.backends.ports {
-                    let earlier = earlier.remove(&port).unwrap_or_default();
+                    let mut earlier = earlier.remove(&port).unwrap_or_default();
+                    earlier.add_marked_pods(service, (address, name), &newly_hung, now);
                     let Some(choice) = earlier.next(service, (address, name), failed, now) else { continue };
                     let replaced = earlier.silent.keys().filter(|pod| choice.removed.contains_key(pod));
                     let stale = choice.avoided.difference(&earlier.avoided).chain(replaced);

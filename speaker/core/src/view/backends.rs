@@ -49,16 +49,34 @@ impl From<&str> for PortName {
 }
 
 impl Backends {
-    /// The pods behind one port of an address, each with its node.
+    /// The ready pods behind one port of an address, each with its node.
     pub(crate) fn pods(
         &self,
         address: IpAddr,
         name: PortName,
     ) -> impl Iterator<Item = (SocketAddr, Option<&NodeName>)> {
+        self.sockets(address, name, |slice| &slice.pods)
+    }
+
+    /// The same for the pods that do not serve.
+    pub(crate) fn unready_pods(
+        &self,
+        address: IpAddr,
+        name: PortName,
+    ) -> impl Iterator<Item = (SocketAddr, Option<&NodeName>)> {
+        self.sockets(address, name, |slice| &slice.unready)
+    }
+
+    fn sockets(
+        &self,
+        address: IpAddr,
+        name: PortName,
+        select: fn(&PodSlice) -> &[(IpAddr, Option<NodeName>)],
+    ) -> impl Iterator<Item = (SocketAddr, Option<&NodeName>)> {
         let slices =
             self.slices.iter().filter_map(move |it| Some((it, it.ports.iter().find(|port| port.0 == name)?.1)));
-        let all = slices.flat_map(|(slice, port)| {
-            slice.pods.iter().map(move |(pod, node)| (SocketAddr::new(*pod, port), node.as_ref()))
+        let all = slices.flat_map(move |(slice, port)| {
+            select(slice).iter().map(move |(pod, node)| (SocketAddr::new(*pod, port), node.as_ref()))
         });
         all.filter(move |(pod, _)| pod.is_ipv4() == address.is_ipv4())
     }
