@@ -92,6 +92,14 @@ impl Events {
     }
 }
 
+/// The parts of a step whose effect on the clients depends on timing.
+#[derive(Debug, Default)]
+struct Trouble {
+    /// The nodes with a fault or an overload.
+    nodes: Vec<NodeId>,
+    reboots_server: bool,
+}
+
 /// What the clients of one Service have seen in a step.
 #[derive(Debug, Clone, Default)]
 struct Experience {
@@ -113,7 +121,8 @@ struct Experience {
 }
 
 impl Experience {
-    fn add_tick(&mut self, cluster: &Cluster, service: &Service, failing: f64, troubled_nodes: &[NodeId]) {
+    fn add_tick(&mut self, world: &World, service: &Service, failing: f64, trouble: &Trouble) {
+        let cluster = &world.cluster;
         // A pod that Kubernetes has given up answers only through a kube-proxy that has missed that.
         let has_pod = cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_serving);
         let share = if has_pod { failing } else { 1.0 };
@@ -128,12 +137,12 @@ impl Experience {
         let is_chance = if service.is_routed {
             let reconnects = |node: &NodeId| cluster.nodes[*node].is_up() && !cluster.router.has_connection(*node);
             let is_early = |node: &NodeId| {
-                troubled_nodes.contains(node) && cluster.nodes[*node].is_up() && cluster.proxy_lags(*node, service)
+                trouble.nodes.contains(node) && cluster.nodes[*node].is_up() && cluster.proxy_lags(*node, service)
             };
             let entry_nodes = cluster.entry_nodes(service);
             (entry_nodes.is_empty() && cluster.api.nodes.keys().any(reconnects)) || entry_nodes.iter().any(is_early)
         } else {
-            cluster.entry_nodes(service).iter().any(|node| troubled_nodes.contains(node))
+            cluster.entry_nodes(service).iter().any(|node| trouble.nodes.contains(node))
         };
         // A marked pod returns with its kubelet's next sync, which matters only if the other pods have failed meanwhile.
         let awaits_kubelet = !has_pod && cluster.pods_of(service.workload).any(|pod| pod.status.is_marked);
@@ -143,7 +152,14 @@ impl Experience {
                 && cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_terminating)
                 && cluster.entry_nodes(service).iter().any(|node| cluster.proxy_lags(*node, service))
         };
-        if is_chance || awaits_kubelet || has_missed_replacement() {
+        // Kubernetes may or may not correct the EndpointSlices before the operation stops the control plane.
+        let awaits_control_plane = || {
+            let mut listed = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_serving);
+            let are_right = has_pod && listed.all(|endpoint| new_connections::works(cluster, service, endpoint));
+            let has_controllers = world.controllers.leads_since.is_some() && cluster.api_on_segment() == Reach::Answers;
+            trouble.reboots_server && !has_controllers && !are_right
+        };
+        if is_chance || awaits_kubelet || has_missed_replacement() || awaits_control_plane() {
             self.lost_by_chance += TICK.mul_f64(share);
         }
     }
@@ -168,8 +184,7 @@ impl Outcome {
 
 pub(crate) struct Judge {
     pub(crate) faults: Vec<ScheduledFault>,
-    /// The nodes with a fault or an overload.
-    troubled_nodes: Vec<NodeId>,
+    trouble: Trouble,
     started_at: Instant,
     operation_time: Duration,
     /// `None` if only the healing is checked.
@@ -189,7 +204,7 @@ impl Judge {
         let services = cluster.services.len();
         Self {
             faults: Vec::new(),
-            troubled_nodes: Vec::new(),
+            trouble: Trouble::default(),
             started_at: cluster.now,
             operation_time: Duration::ZERO,
             events: None,
@@ -223,7 +238,10 @@ impl Judge {
         let overloaded_node =
             if let Some(Operation::Overload(place)) = step.operation { Some(node(place)) } else { None };
         let drained_node = if let Some(Operation::Drain(place)) = step.operation { Some(node(place)) } else { None };
-        judge.troubled_nodes = judge.faults.iter().filter_map(|fault| fault.victim).chain(overloaded_node).collect();
+        judge.trouble = Trouble {
+            nodes: judge.faults.iter().filter_map(|fault| fault.victim).chain(overloaded_node).collect(),
+            reboots_server: step.stopped_node().is_some_and(|place| cluster.nodes[node(place)].is_server),
+        };
         if step.has_guarantees() && protections == Protections::On {
             judge.events = Some(Events {
                 profile: cluster.layout.profile,
@@ -273,7 +291,7 @@ impl Judge {
         }
 
         for (number, &failing) in world.clients.failing.iter().enumerate() {
-            self.experiences[number].add_tick(cluster, &cluster.services[number], failing, &self.troubled_nodes);
+            self.experiences[number].add_tick(world, &cluster.services[number], failing, &self.trouble);
             if paths_have_changed {
                 let entries = &mut self.experiences[number].entries;
                 entries.push(cluster.entry_nodes(&cluster.services[number]));

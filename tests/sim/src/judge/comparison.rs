@@ -53,7 +53,10 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         let looks_broken = events.overloaded_node.is_some_and(has_entered)
             && protected.services[0].is_local
             && events.fault.is_some_and(|fault| fault.injection.fault == Fault::FrozenApi);
+        // A staged rollout tries a mistake on one session. Without heartbeats, it may wait for a dead node instead.
+        let resets_session = service.is_routed && matches!(events.operation, Some(Operation::Mistake(_)));
         let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))
+            || resets_session
             || (looks_broken && may_lack_witness)
             || events.drained_node.is_some_and(has_entered)
             || without.entries.len() > 1

@@ -264,7 +264,7 @@ fn lacks_pods(cluster: &Cluster, service: &Service, events: &Events) -> bool {
 }
 
 /// Whether some node could pass a client to this pod.
-fn works(cluster: &Cluster, service: &Service, endpoint: &Endpoint) -> bool {
+pub(super) fn works(cluster: &Cluster, service: &Service, endpoint: &Endpoint) -> bool {
     let node = &cluster.nodes[endpoint.node];
     let listener = cluster.listener((endpoint.address, service.workload.target_port()).into());
     let is_overloaded = cluster.pods.get(&endpoint.pod).is_some_and(Pod::is_overloaded);
