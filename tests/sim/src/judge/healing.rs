@@ -65,6 +65,9 @@ pub(crate) fn problem(world: &World) -> Option<String> {
         if *failing > 0.0 {
             return Some(format!("connections to {} still fail", service.name));
         }
+        if cluster.api.nodes.keys().any(|node| cluster.proxy_lags(*node, service)) {
+            return Some(format!("a kube-proxy has old rules for {}", service.name));
+        }
         if !service.is_local && cluster.entry_nodes(service).iter().any(|node| cluster.avoids_pod(*node, service)) {
             return Some(format!("a pod of {} stays avoided", service.name));
         }
