@@ -133,7 +133,10 @@ impl Allowance {
                     || !cluster.layout.has_membership()
                     || cluster.layout.size.nodes == 2
                     || events.operation.is_some_and(Operation::replaces_speakers);
-                (is_unnoticed || self.possible_nodes == 0) && lagging.any(|node| Some(node) == fault.victim)
+                let are_others_drained =
+                    cluster.api.nodes.iter().all(|(node, object)| Some(*node) == fault.victim || object.is_cordoned);
+                let is_last_resort = self.possible_nodes == 0 || are_others_drained;
+                (is_unnoticed || is_last_resort) && lagging.any(|node| Some(node) == fault.victim)
             }
             Fault::PowerCut(_)
             | Fault::Shutdown(_)
