@@ -197,7 +197,9 @@ impl Allowance {
             }
             kind if kind.is_death() && !layout.has_membership() && has_cordon => fault.until + RECONNECT,
             kind if kind.is_death() && service.is_routed && !layout.has_bfd && !outbids => {
-                (fault.from + router::HOLD_TIME + FAILOVER).min(fault.until + RECONNECT)
+                // The model has no state file, so a speaker that starts needs the API server.
+                let returns_at = fault.until.max(server_returns_at(cluster, events).unwrap_or(fault.until));
+                (fault.from + router::HOLD_TIME + FAILOVER).min(returns_at + RECONNECT)
             }
             kind if kind.is_death() && layout.size.nodes == 2 && replaces_speakers => fault.from + FAILOVER_DURING_JOIN,
             Fault::PowerCut(_) | Fault::Shutdown(_) | Fault::Unplug(_) | Fault::Hang(_) => fault.from + FAILOVER,
@@ -219,6 +221,12 @@ impl Allowance {
             Fault::OtherAnnouncer(_) | Fault::RouterRestart | Fault::SlowApi | Fault::FrozenApi => fault.from,
         }
     }
+}
+
+/// When the API server of the node that the operation reboots answers again, once that node has booted.
+fn server_returns_at(cluster: &Cluster, events: &Events) -> Option<Instant> {
+    let server = events.stopped_node.map(|node| &cluster.nodes[node]).filter(|node| node.is_server)?;
+    Some(server.booted_at? + node::API_SERVER_START)
 }
 
 /// Whether one of two nodes has died just as the other's speaker started, so that the two speakers have never met.
