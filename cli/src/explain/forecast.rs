@@ -41,6 +41,7 @@ impl Facts<'_> {
         let operators = &workloads.operator_nodes;
         Cluster {
             schedulable: if knows_nodes { names(|node| takes_pods(node)) } else { self.live_speakers() },
+            drained: self.drained_speakers(),
             servers: names(|node| node["metadata"]["labels"][label::CONTROL_PLANE].is_string()),
             node_with_all_operators: operators
                 .first()
@@ -120,6 +121,13 @@ impl Facts<'_> {
             ));
         }
         notes
+    }
+
+    fn drained_speakers(&self) -> BTreeSet<String> {
+        let is_draining = |speaker: &&Speaker| {
+            speaker.status.as_ref().and_then(|status| status.member.as_ref()).is_some_and(|record| record.draining)
+        };
+        self.speakers.iter().filter(is_draining).map(Speaker::name_any).collect()
     }
 
     fn live_speakers(&self) -> BTreeSet<String> {

@@ -177,13 +177,16 @@ impl Case<'_> {
         Some(Loss { breaks_connections, ..loss })
     }
 
-    /// If the node has the last route, any other must come from a drained node. That one first has to notice the death,
-    /// and its GRACEFUL_SHUTDOWN keeps it from outbidding.
+    /// If the node has the last route, any other must come from a drained node. That one first has to notice the death.
+    /// GRACEFUL_SHUTDOWN keeps a drained node from outbidding, also if it has its route already.
     fn rerouting(&self) -> Loss {
         let needs_drained_node =
             self.service.routing.len() == 1 && (!self.service.is_local || self.has_all_pods().is_none());
+        let mut others = self.service.routing.iter().filter(|node| *node != self.node);
+        let are_others_drained =
+            self.service.routing.len() > 1 && others.all(|node| self.cluster.drained.contains(node));
         let loss = match self.cluster.hold_time {
-            Some(seconds) if needs_drained_node || !self.cluster.outbids => {
+            Some(seconds) if needs_drained_node || are_others_drained || !self.cluster.outbids => {
                 Loss::lasting(seconds + FAILOVER, Cause::RouteStays)
             }
             _ => Loss::lasting(FAILOVER, Cause::TrafficEnters),

@@ -80,6 +80,15 @@ fn routed_single_pod_without_bfd_is_advised_to_be_local_and_to_outbid() {
 }
 
 #[test]
+fn drained_node_outbids_no_dead_one() {
+    let service = Service { owners: nodes(""), routing: nodes("ab"), ..with_pods_on("c") };
+    for (drained, seconds) in [("", 2), ("b", 2), ("a", 92)] {
+        let cluster = Cluster { hold_time: Some(90), outbids: true, drained: nodes(drained), ..workers() };
+        assert_eq!(Forecast::new(&cluster, &service).loss(Event::Death, "b").unwrap().seconds, seconds, "{drained}");
+    }
+}
+
+#[test]
 fn local_is_not_advised_if_the_service_would_lose_its_address() {
     let advises_local =
         |service: &Service| Forecast::new(&workers(), service).advice(&workers(), service).contains(&Advice::Local);
