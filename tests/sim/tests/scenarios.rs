@@ -469,4 +469,14 @@ mod long {
             "reboot:0+5s-hang:1@5168",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn new_speaker_of_a_drained_node_keeps_the_only_route() {
+        replay(
+            5_120_536,
+            "nodes:2 servers:1 production bfd routed-cluster:2",
+            "cordon:1 roll-speakers+1s-power-cut:0@3181",
+        );
+    }
 }

@@ -170,6 +170,7 @@ impl NodeFailures {
     /// Takes the failures that the previous speaker of this node knew. They count until this speaker's own checks have
     /// a result.
     pub fn handle_inherited(&mut self, inherited: InheritedFailures, now: Instant) {
+        self.stale_sessions.handle_inherited(&inherited.dead_or_returning, now);
         self.returning_until.extend(inherited.dead_or_returning.into_iter().map(|node| (node, now + RETURN_TIME)));
         self.hung_until.extend(inherited.hung.into_iter().map(|node| (node, now + HANG_RECOVERY_TIME)));
     }

@@ -31,6 +31,11 @@ impl StaleSessions {
         self.until = stale.collect();
     }
 
+    /// Takes the nodes that the previous speaker of this node knew as dead or returning.
+    pub(super) fn handle_inherited(&mut self, nodes: &BTreeSet<NodeName>, now: Instant) {
+        self.until.extend(nodes.iter().map(|node| (node.clone(), Some(now + RECONNECT_TIME))));
+    }
+
     /// When to call [`StaleSessions::handle_view`] again.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
