@@ -479,4 +479,10 @@ mod long {
             "cordon:1 roll-speakers+1s-power-cut:0@3181",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn terminating_pod_leaves_its_route_to_a_cordoned_node() {
+        replay(5_121_421, "nodes:3 servers:0 production bfd routed-local:3", "cordon:1 reboot:0+hang:2@510");
+    }
 }

@@ -97,12 +97,12 @@ impl<'a, 'c> Others<'a, 'c> {
             return has_better_endpoints || (has_equal_endpoints && own.cause.is_some());
         }
 
-        // A broken node yields to a drained one. Without membership it would miss that node's shutdown, so it then
-        // yields only if probes have shown that its own rules do not work.
+        // A node yields to a drained one if it is broken, or its pod is about to exit. Without membership it would miss
+        // that node's shutdown, so it then yields only if probes have shown that its own rules do not work.
         let may_yield =
             own.cause == Some(Withheld::NodeNotForwarding) || self.cluster.view.configuration.needs_membership();
-        if matches!(other.rank, Rank::Deferring(_)) && own.is_broken && may_yield {
-            return has_better_endpoints || has_equal_endpoints;
+        if matches!(other.rank, Rank::Deferring(_)) && may_yield {
+            return has_better_endpoints || (has_equal_endpoints && own.is_broken);
         }
 
         // Any other unfit node covers only this node's wait for kube-proxy, because its sessions may close at any moment.
