@@ -125,6 +125,16 @@ impl Allowance {
             return true;
         }
 
+        // A kube-proxy reports itself healthy before its first sync, which needs the API server.
+        let has_no_rules =
+            |node: NodeId| cluster.nodes[node].proxy.as_ref().is_some_and(|proxy| proxy.programmed.is_none());
+        if fault.victim.is_some_and(|node| cluster.nodes[node].is_server)
+            && cluster.api_on_segment() != Reach::Answers
+            && lagging.clone().any(has_no_rules)
+        {
+            return true;
+        }
+
         match fault.injection.fault {
             Fault::SlowApi | Fault::FrozenApi => lagging.next().is_some() && cluster.now <= fault.until + CATCH_UP,
             Fault::Unplug(_) | Fault::Hang(_) if fault.until <= cluster.now => {
