@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use steps::limits::FAILOVER;
-use steps::{Fault, Operation};
+use steps::{Fault, Operation, SHUTDOWN_LENGTH};
 
 use super::{Check, Events, Experience, Finding};
 use crate::layout::Profile;
@@ -78,6 +78,7 @@ pub(super) fn check(
             return None;
         }
         (_, State::TimedOut) => "hangs",
+        (_, State::Reset { at }) if may_have_wrong_ring(events, cluster, at) => return None,
         (Promise::Survives, State::Reset { .. }) => "is reset",
         (Promise::AnsweredBy(limit), _) if connection.stalls.iter().any(|(from, to)| *from < limit && limit < *to) => {
             "gets its reset late"
@@ -85,6 +86,22 @@ pub(super) fn check(
         _ => return None,
     };
     finding(problem)
+}
+
+/// Whether a node has booted in this step, and another one forwards without its speaker. The new speaker's ring then
+/// differs from that of the other nodes, until gossip has a result.
+fn may_have_wrong_ring(events: &Events, cluster: &Cluster, at: Instant) -> bool {
+    let Some(fault) = events.fault else { return false };
+    let forwards_until = if matches!(fault.injection.fault, Fault::Hang(_)) {
+        fault.until
+    } else if matches!(fault.injection.fault, Fault::Shutdown(_)) {
+        fault.until.min(fault.from + SHUTDOWN_LENGTH)
+    } else {
+        return false;
+    };
+
+    let mut boots = cluster.nodes.iter().filter_map(|node| node.booted_at);
+    (fault.from..=forwards_until).contains(&at) && boots.any(|boot| (cluster.step_began..=at).contains(&boot))
 }
 
 /// Whether the connection needs no relay to survive the step: its layer-2 address is on the node of its only pod, and
