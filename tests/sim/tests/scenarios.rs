@@ -456,12 +456,6 @@ mod long {
 
     #[test]
     #[ignore = "slow without optimization; `make test-long` runs it"]
-    fn joining_node_relays_past_a_node_that_shuts_down() {
-        replay(5_002_505, "nodes:3 servers:0 production bfd routed-cluster:1", "new-node:1+7s-shutdown:0@1487");
-    }
-
-    #[test]
-    #[ignore = "slow without optimization; `make test-long` runs it"]
     fn hung_servers_marked_pod_is_avoided_without_the_api_server() {
         replay(
             864_107,
@@ -484,5 +478,15 @@ mod long {
     #[ignore = "slow without optimization; `make test-long` runs it"]
     fn terminating_pod_leaves_its_route_to_a_cordoned_node() {
         replay(5_121_421, "nodes:3 servers:0 production bfd routed-local:3", "cordon:1 reboot:0+hang:2@510");
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn booting_node_relays_to_a_cordoned_one() {
+        replay(
+            5_022_988,
+            "nodes:3 servers:3 production lan-cluster:3 lan-cluster:1 lan-cluster:2 lan-cluster:1 lan-cluster:1 lan-local:3 lan-cluster:1 lan-cluster:1 lan-cluster-udp:1",
+            "cordon:1+7s-shutdown:0@1814",
+        );
     }
 }

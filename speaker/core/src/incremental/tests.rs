@@ -218,7 +218,6 @@ impl Speaker {
         let host = node_rules::relay::Host {
             knows_ports: true,
             is_in_hold_down: false,
-            is_joining: false,
             links,
             data_path: Default::default(),
             faults: &Default::default(),

@@ -49,19 +49,9 @@ pub(super) const RELAYED: RangeInclusive<u8> = 160..=*UNDER_WAY.end();
 /// Keeps this node's relay rules up to date.
 #[derive(Debug, Default)]
 pub struct Relay {
-    tracker: Tracker<Context>,
+    tracker: Tracker<(Vec<Link>, Faults, BTreeSet<NodeName>, bool)>,
     lists: Entries,
     sets: Groups<Set>,
-}
-
-/// The parts of the [`Host`] that concern every address.
-#[derive(Debug, PartialEq)]
-struct Context {
-    links: Vec<Link>,
-    faults: Faults,
-    running: BTreeSet<NodeName>,
-    is_in_hold_down: bool,
-    is_joining: bool,
 }
 
 /// What the relay needs to know about this node.
@@ -77,8 +67,6 @@ pub struct Host<'a> {
     pub running: &'a BTreeSet<NodeName>,
     /// Whether this node waits after a return from a failure of its own.
     pub is_in_hold_down: bool,
-    /// Whether this speaker replaces no other, and knows the members only from the API server so far.
-    pub is_joining: bool,
     /// False while the Services come from the state file. The relay then takes every port.
     pub knows_ports: bool,
 }
@@ -96,18 +84,11 @@ pub struct RelayRules {
 impl Relay {
     /// Evaluates the addresses that have changed since the last call, and returns all rules.
     pub fn rules(&mut self, view: &View, lists: &Lists, host: Host<'_>) -> RelayRules {
-        let Host { links, data_path, faults, running, is_in_hold_down, is_joining, knows_ports } = host;
+        let Host { links, data_path, faults, running, is_in_hold_down, knows_ports } = host;
         let of_link = |link| Family::ALL.map(|family| Network::new(view, host, link, family));
         let networks = Vec::from_iter(links.iter().flat_map(of_link));
 
-        let context = Context {
-            links: links.to_vec(),
-            faults: faults.clone(),
-            running: running.clone(),
-            is_in_hold_down,
-            is_joining,
-        };
-        let changes = self.tracker.changes(view, context);
+        let changes = self.tracker.changes(view, (links.to_vec(), faults.clone(), running.clone(), is_in_hold_down));
         let changes = changes.and(self.lists.follow(&lists.entries));
         let sets = changes.addresses.into_iter().map(|address| {
             let mut sets = Vec::new();

@@ -8,7 +8,6 @@ use pauses::Throttle;
 use super::knowledge::{Knowledge, Observed};
 use crate::bgp::routes::Decisions;
 use crate::layer2::election::{Announcements, elect};
-use crate::membership::MembershipState;
 use crate::membership::member_table::before_joining;
 use crate::node_rules::avoidance::{Avoidance, Obstacle};
 use crate::node_rules::relay::self_test::Faults;
@@ -176,7 +175,6 @@ impl RuleKeeper {
             faults: &self.relay_faults,
             running: &known.outages.running,
             is_in_hold_down: known.membership.snapshot().is_some_and(|snapshot| snapshot.holding.is_some()),
-            is_joining: !self.has_predecessor && matches!(known.membership, MembershipState::Starting),
             knows_ports: !observed.speakers.restored,
         };
         let rules = self.relay.rules(view, &lists, host);

@@ -217,11 +217,6 @@ fn role(view: &View, host: Host<'_>, fault: Option<Fault>, node: &NodeName, neig
         return if can_end_connections { Role::LastHop } else { Role::Away };
     }
 
-    // The API server shows a speaker as ready after a shutdown has stopped it, and its node would reset each segment.
-    if host.is_joining && view.node_state(node).is_draining() {
-        return Role::LastHop;
-    }
-
     let mut without_relay = view.without_relay.get(node).into_iter().flatten();
     if without_relay.any(|subnet| subnet.contains(&neighbor.address)) { Role::LastHop } else { Role::Ring }
 }

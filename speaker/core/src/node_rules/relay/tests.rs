@@ -107,7 +107,6 @@ impl World {
                 faults: &self.faults,
                 running: &self.running,
                 is_in_hold_down: false,
-                is_joining: false,
                 knows_ports: true,
             };
             [*rules, _] = Relay::default().rules(view, lists, host).tables;
@@ -275,7 +274,6 @@ fn network_without_clients_gets_no_self_test() {
             faults: &world.faults,
             running: &world.running,
             is_in_hold_down: false,
-            is_joining: false,
             knows_ports: true,
         };
         let rules = Relay::default().rules(&world.view, &world.speakers[&1].0, host);
