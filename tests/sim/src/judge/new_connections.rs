@@ -17,6 +17,8 @@ use crate::world::World;
 const UNNOTICED_CUT: Duration = Duration::from_secs(8);
 /// A starting speaker that has heard a member waits 2 s for its join ack.
 const FAILOVER_DURING_JOIN: Duration = Duration::from_secs(3);
+/// A speaker waits this long for a kubelet's response before it counts the node as hung.
+const HANG_PROOF: Duration = Duration::from_secs(1);
 /// A speaker reads the records of the other members within this time, and also notices a death within it.
 const JOIN: Duration = Duration::from_millis(500);
 /// The longest backoff of a BGP session.
@@ -210,6 +212,9 @@ impl Allowance {
                 // The model has no state file, so a speaker that starts needs the API server.
                 let returns_at = fault.until.max(server_returns_at(cluster, events).unwrap_or(fault.until));
                 (fault.from + router::HOLD_TIME + FAILOVER).min(returns_at + RECONNECT)
+            }
+            Fault::Hang(_) if layout.size.nodes == 2 && replaces_speakers => {
+                fault.from + FAILOVER_DURING_JOIN + HANG_PROOF
             }
             kind if kind.is_death() && layout.size.nodes == 2 && replaces_speakers => fault.from + FAILOVER_DURING_JOIN,
             Fault::PowerCut(_) | Fault::Shutdown(_) | Fault::Unplug(_) | Fault::Hang(_) => fault.from + FAILOVER,
