@@ -120,13 +120,14 @@ impl NodeState<'_> {
         self.record.is_some_and(|record| record.fault == Some(NodeFault::Booting))
     }
 
-    /// The state of the node's endpoints of an address. Those of a booting node count as new: the EndpointSlices or its
-    /// service proxy may still have the pods from before its boot.
+    /// The state of the node's endpoints of an address. Those of a booting node count as terminating at best: the
+    /// EndpointSlices or its service proxy may still have the pods from before its boot.
     pub(crate) fn endpoint_state(&self, holding: &Holding<'_>, arriving: &Arriving) -> EndpointState {
+        let state = holding.endpoint_state(self.name, arriving);
         if self.is_booting() && holding.local().next().is_some() {
-            return EndpointState::Arriving;
+            return state.max(EndpointState::Terminating);
         }
-        holding.endpoint_state(self.name, arriving)
+        state
     }
 
     /// Whether the node forwards, and means to keep its routes.

@@ -489,4 +489,14 @@ mod long {
             "cordon:1+7s-shutdown:0@1814",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn booting_node_keeps_its_address_until_a_new_pod_is_programmed() {
+        replay(
+            5_024_034,
+            "nodes:2 servers:1 production cilium-dsr host-network,lan-local:2 lan-cluster:1",
+            "overload:1+power-cut:0@8184",
+        );
+    }
 }
