@@ -499,4 +499,14 @@ mod long {
             "overload:1+power-cut:0@8184",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn returned_node_avoids_a_hung_one() {
+        replay(
+            5_123_687,
+            "nodes:5 servers:1 production fast-routes routed-cluster:1 routed-cluster:1 routed-local:1 routed-local-udp:1 routed-cluster:2",
+            "+3s-unplug:3@3983 roll-speakers+9s-unplug:2@3200 roll-speakers+3s-hang:3@751",
+        );
+    }
 }

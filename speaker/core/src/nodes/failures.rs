@@ -38,10 +38,10 @@ const OWNER_WAIT: Duration = Duration::from_secs(15);
 pub enum Failure {
     /// Its kubelet is ending its pods, which stay ready in their EndpointSlices for some seconds.
     ShuttingDown,
-    /// Its kernel still forwards, but neither its speaker nor its kubelet runs, as when it is out of memory.
-    Hung,
     /// The node was dead a moment ago.
     Returning,
+    /// Its kernel still forwards, but neither its speaker nor its kubelet runs, as when it is out of memory.
+    Hung,
     /// `fastFailover.paths` has taken it out.
     TakenOut,
     /// Neither its speaker nor its kubelet answers.
