@@ -67,7 +67,7 @@ pub struct Speaker {
 
     agenda: Agenda,
     next_tick: Instant,
-    /// Whether the failed nodes have changed since the last tick offered them to a successor.
+    /// Whether the failed or awaited nodes have changed since the last tick offered them to a successor.
     is_history_outdated: bool,
     outputs: VecDeque<Output>,
 }
@@ -365,6 +365,7 @@ impl Speaker {
         }
         if outages.awaited != self.known.outages.awaited {
             self.agenda.request(Stage::Election, now);
+            self.is_history_outdated = true;
         }
         let has_changed = outages != self.known.outages;
         self.known.outages = outages;

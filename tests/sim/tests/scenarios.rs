@@ -509,4 +509,14 @@ mod long {
             "+3s-unplug:3@3983 roll-speakers+9s-unplug:2@3200 roll-speakers+3s-hang:3@751",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn new_speaker_inherits_a_hang_that_is_not_yet_proved() {
+        replay(
+            5_124_104,
+            "nodes:4 servers:3 production lan-cluster-shared:2",
+            "+2s-hang:3@392 roll-speakers+8s-hang:3@488",
+        );
+    }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::node_rules::hangs::AffectedPods;
 use crate::nodes::failures::{Failure, Outages};
 use crate::nodes::{Death, Rank};
-use crate::view::{NodeName, View};
+use crate::view::{NodeName, View, Wait};
 
 /// Everything that the previous speaker of this node has handed over with its membership.
 #[derive(Debug, Clone, Default)]
@@ -29,7 +29,7 @@ pub struct NodeHistory {
     pub(super) heard: BTreeSet<NodeName>,
     /// The nodes that are dead, or have just returned.
     pub(super) failed: BTreeSet<NodeName>,
-    /// The nodes whose processes hang.
+    /// The nodes whose processes hang, or whose kubelets have yet to respond.
     pub(super) hung: BTreeSet<NodeName>,
     /// The members that have left or were declared dead, and whose nodes have failed too.
     pub(super) dead_members: BTreeSet<NodeName>,
@@ -47,7 +47,14 @@ impl NodeHistory {
         };
         self.heard.retain(|node| !is_only_silent(node));
 
-        for (node, failure) in &outages.failed {
+        // A kubelet that runs responds at once, and that ends the wait for its node. The successor would otherwise start
+        // the proof of a hang again, and clients would wait for both.
+        let is_unproved_hang = |(node, wait): &(&NodeName, &Wait)| {
+            **wait == Wait::Running && view.node_state(node).is_down() && !outages.failed.contains_key(*node)
+        };
+        let unproved_hangs = outages.awaited.iter().filter(is_unproved_hang).map(|(node, _)| (node, &Failure::Hung));
+
+        for (node, failure) in outages.failed.iter().chain(unproved_hangs) {
             match failure {
                 Failure::Dead | Failure::Returning => self.failed.insert(node.clone()),
                 Failure::Hung => self.hung.insert(node.clone()),
