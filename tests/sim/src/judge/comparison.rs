@@ -41,10 +41,12 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
 
         // Without the node rules, any move may break a connection. That is harm only if the move was not needed.
         // The guarantees state that a node with hanging processes loses its routes, although its kernel forwards.
+        // With `fastFailover.routes`, the first node that outbids a dead one briefly gets all traffic.
         let moves_all = |fault: Fault| {
             fault.stops_forwarding()
                 || matches!(fault, Fault::OtherAnnouncer(_))
                 || (service.is_routed && matches!(fault, Fault::Hang(_)))
+                || (service.is_routed && events.outbids && fault.is_death())
         };
         let has_entered = |node| with.entries.first().is_some_and(|first| first.contains(&node));
 
