@@ -157,10 +157,14 @@ impl Experience {
         let awaits_control_plane = || {
             let mut listed = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_serving);
             let are_right = has_pod && listed.all(|endpoint| new_connections::works(cluster, service, endpoint));
-            let has_controllers = world.controllers.leads_since.is_some() && cluster.api_on_segment() == Reach::Answers;
-            trouble.reboots_server && !has_controllers && !are_right
+            trouble.reboots_server && !world.has_controller_manager() && !are_right
         };
-        if is_chance || awaits_kubelet || has_missed_replacement() || awaits_control_plane() {
+        // The model has no state file, so a speaker that starts needs the API server.
+        let awaits_api_server = || {
+            let has_booted = |node: &NodeId| cluster.nodes[*node].booted_at >= Some(cluster.step_began);
+            trouble.reboots_server && !world.has_controller_manager() && trouble.nodes.iter().any(has_booted)
+        };
+        if is_chance || awaits_kubelet || has_missed_replacement() || awaits_control_plane() || awaits_api_server() {
             self.lost_by_chance += TICK.mul_f64(share);
         }
     }

@@ -127,9 +127,12 @@ impl World {
 
     /// Whether the API server answers on the segment, and a controller manager and an operator lead.
     pub(crate) fn has_control_plane(&self) -> bool {
-        self.controllers.leads_since.is_some()
-            && self.operators.leader(self.cluster.now).is_some()
-            && self.cluster.api_on_segment() == Reach::Answers
+        self.has_controller_manager() && self.operators.leader(self.cluster.now).is_some()
+    }
+
+    /// The same without the operator.
+    pub(crate) fn has_controller_manager(&self) -> bool {
+        self.controllers.leads_since.is_some() && self.cluster.api_on_segment() == Reach::Answers
     }
 
     /// Ends the hang of a node's processes.

@@ -57,7 +57,7 @@ impl Allowance {
         let cluster = &world.cluster;
         let service = &cluster.services[number];
         if paths_have_changed {
-            self.lacks_pods = lacks_pods(cluster, service, events);
+            self.lacks_pods = lacks_pods(world, service, events);
             self.possible_nodes = self.possible_nodes.min(possible_nodes(cluster, service));
             self.follow_entry_nodes(cluster, service, events);
         }
@@ -252,7 +252,9 @@ fn has_missed_member(cluster: &Cluster, fault: ScheduledFault) -> bool {
 }
 
 /// Whether no listed pod works, or Kubernetes lists one that does not and that lbstack does not promise to avoid.
-fn lacks_pods(cluster: &Cluster, service: &Service, events: &Events) -> bool {
+fn lacks_pods(world: &World, service: &Service, events: &Events) -> bool {
+    let cluster = &world.cluster;
+
     // No API server works without a majority of etcd.
     if service.workload == Workload::ApiServer && cluster.api_on_segment() == Reach::Unreachable {
         return true;
@@ -275,7 +277,7 @@ fn lacks_pods(cluster: &Cluster, service: &Service, events: &Events) -> bool {
         let is_overloaded = pod.is_some_and(Pod::is_overloaded);
         let has_exited_unseen = pod.is_none_or(|pod| pod.is_deleted)
             && service.workload != Workload::ApiServer
-            && (!endpoint.is_terminating || cluster.api_on_segment() != Reach::Answers);
+            && (!endpoint.is_terminating || !world.has_controller_manager());
         let has_booted = events.fault.is_some_and(|fault| cluster.nodes[endpoint.node].booted_at > Some(fault.from));
         let needs_node_rule =
             Some(endpoint.node) == victim && (!service.is_local || has_booted) && !events.has_node_rules;
