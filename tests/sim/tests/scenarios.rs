@@ -519,4 +519,14 @@ mod long {
             "+2s-hang:3@392 roll-speakers+8s-hang:3@488",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn uncordon_soon_after_a_cold_start_moves_no_address() {
+        replay(
+            882_116,
+            "nodes:3 servers:1 production cilium lan-cluster:1",
+            "cordon:0+shutdown:1@8099+4s-power-cut:0@9502 uncordon:0",
+        );
+    }
 }
