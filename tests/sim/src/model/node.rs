@@ -77,8 +77,9 @@ impl Node {
         for alarm in &self.false_alarms {
             if end.is_none_or(|end| end < *alarm) {
                 pause = (2 * pause).min(Duration::from_hours(1));
-                end = Some(*alarm + pause + FALSE_ALARM_DELAY);
             }
+            // A new operator knows no earlier pause, so it can have a false alarm during one.
+            end = Some(*alarm + pause + FALSE_ALARM_DELAY);
         }
         end.is_some_and(|end| time < end)
     }
