@@ -108,20 +108,23 @@ impl Choice {
         (next.differs_from_proxy() || !next.silent.is_empty()).then_some(next)
     }
 
-    /// Counts the unready pods of nodes that have just proved to hang as removed. That proof takes a second, so the
-    /// operator can mark them first. kube-proxy misses that change if its API server is on the hung node.
+    /// Counts the unready pods of nodes that have just proved to hang as removed, and returns them. That proof takes a
+    /// second, so the operator can mark them first. kube-proxy misses that change if its API server is on the hung node.
     fn add_marked_pods(
         &mut self,
         service: &Service,
         (address, name): (IpAddr, PortName),
         newly_hung: &BTreeSet<NodeName>,
         now: Instant,
-    ) {
+    ) -> Vec<SocketAddr> {
+        let mut marked = Vec::new();
         for (pod, node) in service.backends.unready_pods(address, name) {
             if node.is_some_and(|node| newly_hung.contains(node)) {
                 self.removed.entry(pod).or_insert(now + PROXY_LAG);
+                marked.push(pod);
             }
         }
+        marked
     }
 
     fn differs_from_proxy(&self) -> bool {
@@ -189,9 +192,9 @@ impl Avoidance {
             for service in view.services.holders(address) {
                 for &(port, name) in &service.backends.ports {
                     let mut earlier = earlier.remove(&port).unwrap_or_default();
-                    earlier.add_marked_pods(service, (address, name), &newly_hung, now);
+                    let marked = earlier.add_marked_pods(service, (address, name), &newly_hung, now);
                     let Some(choice) = earlier.next(service, (address, name), failed, now) else { continue };
-                    let replaced = earlier.silent.keys().filter(|pod| choice.removed.contains_key(pod));
+                    let replaced = earlier.silent.keys().chain(&marked).filter(|pod| choice.removed.contains_key(pod));
                     let stale = choice.avoided.difference(&earlier.avoided).chain(replaced);
                     self.stale.pods.extend(stale.map(|pod| (address, port, *pod)));
                     self.choices.entry(address).or_default().insert(port, choice);

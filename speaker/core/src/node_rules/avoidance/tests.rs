@@ -2,7 +2,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use super::*;
-use crate::nodes::failures::Failure::{self, Dead, Returning, TakenOut};
+use crate::nodes::failures::Failure::{self, Dead, Hung, Returning, TakenOut};
 use crate::testing::epoch;
 use crate::view::{Backends, PodSlice};
 
@@ -11,6 +11,8 @@ const PORTS: [(Port, &str); 2] = [(Port::Tcp(80), "http"), (Port::Udp(53), "dns"
 
 struct World {
     service: Service,
+    /// The nodes with an unready pod.
+    unready: Vec<u8>,
     view: View,
     avoidance: Avoidance,
     now: Instant,
@@ -23,16 +25,18 @@ fn pod(node: u8) -> IpAddr {
 impl World {
     fn new() -> Self {
         let service = crate::node_rules::tests::World::new().service;
-        Self { service, view: View::default(), avoidance: Avoidance::default(), now: epoch() }
+        Self { service, unready: Vec::new(), view: View::default(), avoidance: Avoidance::default(), now: epoch() }
     }
 
     /// Each of the nodes in `ready` has a pod with an address of each family.
     fn table(&mut self, ready: &[u8], failed: &[(u8, Failure)]) -> Table {
         let slices = [pod, |node| IpAddr::from([node; 16])].map(|address| {
-            let pods = ready.iter().map(|node| (address(*node), Some(node.to_string().into()))).collect();
+            let pods =
+                |nodes: &[u8]| nodes.iter().map(|node| (address(*node), Some(node.to_string().into()))).collect();
             Arc::new(PodSlice {
                 ports: [("dns".into(), 5353), ("http".into(), 8080)].into(),
-                pods,
+                pods: pods(ready),
+                unready: pods(&self.unready),
                 ..PodSlice::default()
             })
         });
@@ -78,6 +82,17 @@ fn rules_follow_the_pods_until_kube_proxy_has_had_its_time() {
     assert_eq!((world.used(&[1, 3], &[]), world.avoidance.poll_timeout()), (vec![1, 3], Some(end)));
     world.now = end;
     assert_eq!((world.table(&[1, 3], &[]), world.avoidance.poll_timeout()), (Table::default(), None));
+}
+
+#[test]
+fn pod_that_was_marked_before_its_node_proved_to_hang_is_avoided_once() {
+    let mut world = World::new();
+    world.unready = vec![2];
+    assert_eq!(world.used(&[1], &[(2, Hung)]), [1]);
+    assert!(world.avoidance.take_stale_flows().contains(ADDRESS, Port::Udp(53), (pod(2), 5353).into(), true));
+
+    world.now += PROXY_LAG;
+    assert_eq!(world.table(&[1], &[(2, Hung)]), Table::default());
 }
 
 #[test]
