@@ -187,6 +187,10 @@ impl NodeFailures {
         suspect.failures = if is_connected { 0 } else { suspect.failures.saturating_add(1) };
         suspect.was_gone |= suspect.failures > 1;
 
+        if answer == KubeletAnswer::Process {
+            self.hung_until.remove(&check.node);
+        }
+
         // After an outage, the kubelet answers a moment before the speaker has rejoined.
         if answer == KubeletAnswer::Process && !suspect.was_gone {
             self.awaited_until.remove(&check.node);
