@@ -74,6 +74,12 @@ impl<'a> Cluster<'a> {
         Some(holding)
     }
 
+    /// Whether all live speakers know this [election rule](crate::layer2::election::ELECTION_RULE).
+    pub(crate) fn all_know_rule(&self, rule: u32) -> bool {
+        let mut records = self.nodes.iter().filter(|node| node.is_alive()).filter_map(|node| node.record);
+        records.all(|record| record.election_rule >= rule)
+    }
+
     pub(crate) fn is_api_server(&self, holding: &Holding<'_>) -> bool {
         holding.is_api_server(&self.view.configuration.settings)
     }

@@ -60,7 +60,7 @@ impl Needs {
 pub(crate) enum EndpointState {
     /// They are ready, and kube-proxy has its rules. An address without `Local` Services is steady on every node.
     Steady,
-    /// They still serve, but cut their clients off when they exit.
+    /// They still serve, but cut their clients off when they exit. Those of a booting node may be gone already.
     Terminating,
     /// They are so new that kube-proxy may drop their traffic.
     Arriving,

@@ -18,6 +18,9 @@ use crate::eligibility::{EndpointState, Holding, Prospect, Withheld};
 use crate::nodes::NodeState;
 use crate::view::{InterfaceName, NodeName};
 
+/// The first [election rule](super::ELECTION_RULE) that distrusts the endpoints of a booting node.
+const FIRST_BOOT_RULE: u32 = 2;
+
 /// The result for one address.
 pub(super) struct Elected {
     pub(super) owner: Option<NodeName>,
@@ -31,6 +34,7 @@ pub(super) struct Candidates<'a> {
     paths: Rc<Paths<'a>>,
     nodes: Vec<Candidate<'a>>,
     affinity: Option<Affinity<'a>>,
+    distrusts_booting_nodes: bool,
     /// The outcome if this node wins.
     announcement: Option<Outcome>,
 }
@@ -95,6 +99,7 @@ impl<'a> Candidates<'a> {
         Self {
             nodes: paths.layer2.iter().filter_map(candidate).collect(),
             affinity: Affinity::of(cluster),
+            distrusts_booting_nodes: cluster.all_know_rule(FIRST_BOOT_RULE),
             announcement,
             paths,
         }
@@ -293,7 +298,11 @@ impl<'a, 'c> Ballot<'a, 'c> {
 
     fn endpoints(&self, node: &NodeState<'_>) -> EndpointState {
         let view = self.cluster.view;
-        let state = node.endpoint_state(self.holding, &view.arriving);
+        let state = if self.candidates.distrusts_booting_nodes {
+            node.endpoint_state(self.holding, &view.arriving)
+        } else {
+            self.holding.endpoint_state(node.name, &view.arriving)
+        };
         let may_wait = || state != EndpointState::Terminating || self.holding.is_listed(node.name, &view.departing);
         self.promotion.filter(|(from, _)| *from == state && may_wait()).map_or(state, |(_, to)| to)
     }

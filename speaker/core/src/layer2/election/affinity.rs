@@ -24,15 +24,13 @@ pub(super) struct Affinity<'a> {
 impl<'a> Affinity<'a> {
     pub(super) fn of(cluster: &Cluster<'a>) -> Option<Self> {
         let view = cluster.view;
-        let mut records = cluster.nodes.iter().filter(|node| node.is_alive()).filter_map(|node| node.record);
-        if !view.configuration.settings.returns_to_preferred
-            || records.clone().any(|record| record.election_rule < FIRST_RULE)
-        {
+        if !view.configuration.settings.returns_to_preferred || !cluster.all_know_rule(FIRST_RULE) {
             return None;
         }
 
         // A node in hold-down may have missed a change of the pods.
         let is_serving = view.node_state(&view.node).rank == Rank::Serving;
+        let mut records = cluster.nodes.iter().filter(|node| node.is_alive()).filter_map(|node| node.record);
         let all_relay = view.configuration.settings.node_rules && records.all(|record| record.relays);
         Some(Self { view, can_relay: is_serving && all_relay })
     }
