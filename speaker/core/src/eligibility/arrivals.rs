@@ -77,6 +77,8 @@ pub struct Arrivals {
     departing: BTreeMap<ServiceName, BTreeMap<NodeName, Instant>>,
     /// The nodes whose endpoints have just stopped being new, and when their [`ROUTE_OVERLAP`] ends.
     overlapping: Vec<(ServiceName, NodeName, Instant)>,
+    /// The nodes whose endpoints have just started to terminate, and when their [`ROUTE_OVERLAP`] ends.
+    newly_terminating: Vec<(ServiceName, NodeName, Instant)>,
 }
 
 impl Arrivals {
@@ -121,7 +123,7 @@ impl Arrivals {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Instant> {
         let ends = self.new.values().flat_map(BTreeMap::values).map(Arrival::ends);
-        let ends = ends.chain(self.overlapping.iter().map(|(.., until)| *until));
+        let ends = ends.chain(self.overlapping.iter().chain(&self.newly_terminating).map(|(.., until)| *until));
         ends.chain(self.departing.values().flat_map(BTreeMap::values).copied()).min()
     }
 
@@ -177,6 +179,14 @@ impl Arrivals {
         names(&self.departing)
     }
 
+    /// The Services whose endpoints on the node `own` have just started to terminate. A drained node with a steady
+    /// endpoint restores its route only then, so `own` must keep its route for a moment.
+    #[must_use]
+    pub fn departing_for_routes(&self, own: &NodeName) -> BTreeMap<ServiceName, Vec<NodeName>> {
+        let own_services = self.newly_terminating.iter().filter(|(_, node, _)| node == own);
+        own_services.map(|(service, node, _)| (service.clone(), vec![node.clone()])).collect()
+    }
+
     fn expire(&mut self, now: Instant) {
         self.new.retain(|name, new| {
             let service = if_local(self.known.get(name));
@@ -186,6 +196,7 @@ impl Arrivals {
             !new.is_empty()
         });
         self.overlapping.retain(|(.., until)| now < *until);
+        self.newly_terminating.retain(|(.., until)| now < *until);
         self.departing.retain(|name, departing| {
             departing.retain(|_, until| now < *until);
             !departing.is_empty() && self.new.contains_key(name)
@@ -198,6 +209,9 @@ impl Arrivals {
             let pairs = families(before).map(nodes).zip(families(service).map(nodes));
             pairs.flat_map(|(had, has)| has.iter().filter(|node| had.binary_search(node).is_err())).cloned()
         };
+        let terminating = gained(Endpoints::terminating);
+        self.newly_terminating.extend(terminating.map(|node| (service.name.clone(), node, now + ROUTE_OVERLAP)));
+
         // Until the proxy knows a pod that replaces a terminating one, it forwards to the old pod, which may have exited.
         let replaced = families(before).zip(families(service)).flat_map(|(had, has)| {
             had.terminating().iter().filter(|node| has.on(node) && !has.terminating().contains(node)).cloned()

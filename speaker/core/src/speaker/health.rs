@@ -131,6 +131,7 @@ impl HealthMonitor {
             arriving: self.arrivals.nodes(),
             arriving_for_routes: self.arrivals.nodes_for_routes(&view.node),
             departing: self.arrivals.departing(),
+            departing_for_routes: self.arrivals.departing_for_routes(&view.node),
             has_unconfirmed_endpoints: self.arrivals.is_starting(),
         })
     }

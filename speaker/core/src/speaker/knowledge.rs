@@ -79,6 +79,7 @@ pub(super) struct Assessment {
     pub(super) arriving: Arriving,
     pub(super) arriving_for_routes: Arriving,
     pub(super) departing: Arriving,
+    pub(super) departing_for_routes: Arriving,
     pub(super) has_unconfirmed_endpoints: bool,
 }
 

@@ -72,6 +72,7 @@ impl Routing {
             members: members.clone(),
             outdated: if must_signal { None } else { health.outdated.clone() },
             arriving: health.arriving_for_routes.clone(),
+            departing: health.departing_for_routes.clone(),
             ..observed.view.clone()
         };
         if configuration.bgp_advertisements.is_empty() {

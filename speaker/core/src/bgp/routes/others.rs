@@ -101,7 +101,10 @@ impl<'a, 'c> Others<'a, 'c> {
         // that node's shutdown, so it then yields only if probes have shown that its own rules do not work.
         let may_yield =
             own.cause == Some(Withheld::NodeNotForwarding) || self.cluster.view.configuration.needs_membership();
-        if matches!(other.rank, Rank::Deferring(_)) && may_yield {
+        // A drained node restores its route only when it sees that pod terminate, so the two routes overlap.
+        let view = self.cluster.view;
+        let has_overlapped = own.is_broken || !self.holding.is_listed(&view.node, &view.departing);
+        if matches!(other.rank, Rank::Deferring(_)) && may_yield && has_overlapped {
             return has_better_endpoints || (has_equal_endpoints && own.is_broken);
         }
 
