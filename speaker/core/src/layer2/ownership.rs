@@ -9,7 +9,7 @@
 //! | the address was just allocated, or its Service reports it in use | a foreign host may use it |
 //! | preemption is off and no current owner is known | a member that answers keeps it |
 //! | preemption is off and this node had stopped answering | another member may have taken it since |
-//! | owners are unverified ([`Election::owners_unverified`]) | a member may answer that is unreachable, or keeps addresses |
+//! | owners are unverified ([`Election::owners_unverified`]) | a member may answer that is unreachable, keeps addresses, or waits for this node's service proxy |
 //!
 //! Otherwise it answers at once. A responder never probes for an address that it already answers for.
 //!
