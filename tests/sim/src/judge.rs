@@ -159,12 +159,14 @@ impl Experience {
             let are_right = has_pod && listed.all(|endpoint| new_connections::works(cluster, service, endpoint));
             trouble.reboots_server && !world.has_controller_manager() && !are_right
         };
-        // The model has no state file, so a speaker that starts needs the API server.
-        let awaits_api_server = || {
-            let has_booted = |node: &NodeId| cluster.nodes[*node].booted_at >= Some(cluster.step_began);
-            trouble.reboots_server && !world.has_controller_manager() && trouble.nodes.iter().any(has_booted)
+        // An address waits for the speaker of its pod's node. After a quick boot, a `hostNetwork` pod can be faster.
+        let awaits_speaker = || {
+            let has_booted = |node: NodeId| cluster.nodes[node].booted_at >= Some(cluster.step_began);
+            let mut listed = cluster.api.endpoints(service.workload).iter();
+            let are_pods_back = has_pod && listed.all(|pod| node::with_address(pod.address).is_some_and(has_booted));
+            !service.is_routed && are_pods_back && cluster.entry_nodes(service).is_empty()
         };
-        if is_chance || awaits_kubelet || has_missed_replacement() || awaits_control_plane() || awaits_api_server() {
+        if is_chance || awaits_kubelet || has_missed_replacement() || awaits_control_plane() || awaits_speaker() {
             self.lost_by_chance += TICK.mul_f64(share);
         }
     }
