@@ -81,6 +81,8 @@ struct Events {
     drained_node: Option<NodeId>,
     stopped_node: Option<NodeId>,
     overloaded_node: Option<NodeId>,
+    /// Whether the fault can keep an overloaded pod ready: it freezes the API server, or stops a controller manager.
+    may_hide_overload: bool,
     fault: Option<ScheduledFault>,
 }
 
@@ -250,6 +252,10 @@ impl Judge {
             reboots_server: step.stopped_node().is_some_and(|place| cluster.nodes[node(place)].is_server),
         };
         if step.has_guarantees() && protections == Protections::On {
+            let stalls_control_plane = |fault: &ScheduledFault| {
+                let is_server = fault.victim.is_some_and(|node| cluster.nodes[node].is_server);
+                fault.injection.fault == Fault::FrozenApi || (is_server && fault.injection.fault.is_death())
+            };
             judge.events = Some(Events {
                 profile: cluster.layout.profile,
                 has_node_rules: cluster.layout.has_node_rules(),
@@ -259,6 +265,7 @@ impl Judge {
                 drained_node,
                 stopped_node: step.stopped_node().map(node),
                 overloaded_node,
+                may_hide_overload: judge.faults.iter().any(stalls_control_plane),
                 fault: judge.faults.first().copied(),
             });
         }

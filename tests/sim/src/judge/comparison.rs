@@ -50,11 +50,11 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         };
         let has_entered = |node| with.entries.first().is_some_and(|first| first.contains(&node));
 
-        // An overloaded pod stays ready while the API server is frozen. Probes that reach no other pod blame its node.
+        // An overloaded pod stays ready while the control plane stalls. Probes that reach no other pod blame its node.
         let may_lack_witness = events.has_cilium || service.is_udp;
         let looks_broken = events.overloaded_node.is_some_and(has_entered)
             && protected.services[0].is_local
-            && events.fault.is_some_and(|fault| fault.injection.fault == Fault::FrozenApi);
+            && events.may_hide_overload;
         // A staged rollout tries a mistake on one session. Without heartbeats, it may wait for a dead node instead.
         let resets_session = service.is_routed && matches!(events.operation, Some(Operation::Mistake(_)));
         let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))

@@ -71,6 +71,10 @@ pub(super) fn check(
         && events.fault.is_some_and(|fault| {
             matches!(fault.injection.fault, Fault::Firewall(_)) && fault.injection.length >= GIVE_UP
         });
+    // The probes blame the node of an overloaded `Local` pod that stays ready.
+    let looks_broken = events.may_hide_overload
+        && events.overloaded_node == Some(connection.first_node)
+        && cluster.services[connection.service].is_local;
 
     let problem = match (promise, connection.state) {
         (_, State::TimedOut) if experience.lost >= GIVE_UP || is_unprobed => return None,
@@ -78,7 +82,7 @@ pub(super) fn check(
             return None;
         }
         (_, State::TimedOut) => "hangs",
-        (_, State::Reset { at }) if may_have_wrong_ring(events, cluster, at) => return None,
+        (_, State::Reset { at }) if looks_broken || may_have_wrong_ring(events, cluster, at) => return None,
         (Promise::Survives, State::Reset { .. }) => "is reset",
         (Promise::AnsweredBy(limit), _) if connection.stalls.iter().any(|(from, to)| *from < limit && limit < *to) => {
             "gets its reset late"
