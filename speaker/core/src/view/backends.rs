@@ -15,25 +15,28 @@ pub struct Backends {
     pub slices: Few<Arc<PodSlice>>,
 }
 
+/// A pod's address and node. An endpoint outside the cluster has no node.
+type PodOnNode = (IpAddr, Option<NodeName>);
+
 /// The endpoints of one EndpointSlice.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct PodSlice {
     /// The number that each of the Service's ports has in these pods.
     pub ports: Few<(PortName, u16)>,
-    /// Each ready pod's address and node. An endpoint outside the cluster has no node.
-    pub pods: Box<[(IpAddr, Option<NodeName>)]>,
-    /// The same for the pods that terminate.
-    pub terminating: Box<[(IpAddr, Option<NodeName>)]>,
-    /// The same for the pods that do not serve. They may still have open connections.
-    pub unready: Box<[(IpAddr, Option<NodeName>)]>,
+    /// The ready pods.
+    pub pods: Box<[PodOnNode]>,
+    /// The pods that terminate.
+    pub terminating: Box<[PodOnNode]>,
+    /// The pods that do not serve. They may still have open connections.
+    pub unready: Box<[PodOnNode]>,
 }
 
 impl PodSlice {
-    pub(crate) fn serving(&self) -> impl Iterator<Item = &(IpAddr, Option<NodeName>)> {
+    pub(crate) fn serving(&self) -> impl Iterator<Item = &PodOnNode> {
         self.pods.iter().chain(&self.terminating)
     }
 
-    pub(crate) fn all(&self) -> impl Iterator<Item = &(IpAddr, Option<NodeName>)> {
+    pub(crate) fn all(&self) -> impl Iterator<Item = &PodOnNode> {
         self.serving().chain(&self.unready)
     }
 }
@@ -71,7 +74,7 @@ impl Backends {
         &self,
         address: IpAddr,
         name: PortName,
-        select: fn(&PodSlice) -> &[(IpAddr, Option<NodeName>)],
+        select: fn(&PodSlice) -> &[PodOnNode],
     ) -> impl Iterator<Item = (SocketAddr, Option<&NodeName>)> {
         let slices =
             self.slices.iter().filter_map(move |it| Some((it, it.ports.iter().find(|port| port.0 == name)?.1)));
