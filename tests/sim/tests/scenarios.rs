@@ -529,4 +529,14 @@ mod long {
             "cordon:0+shutdown:1@8099+4s-power-cut:0@9502 uncordon:0",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn announced_follows_the_shutdown_of_a_single_pods_node() {
+        replay(
+            915_278,
+            "nodes:3 servers:3 production api-server lan-local:1 lan-cluster:1 lan-cluster:1 lan-cluster:1",
+            "cordon:2 mistake:0+shutdown:0@72 roll-operator+shutdown:2@547",
+        );
+    }
 }

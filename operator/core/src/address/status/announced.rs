@@ -445,7 +445,9 @@ pub fn announced_condition(
             failure = Some(reason);
         }
         first_withheld = first_withheld.or(failure);
-        is_handover |= outcomes.is_handover() && void.is_none();
+        // An address that waits for the node of its pods has no owner either, but no handover will end that.
+        let is_unserved = announcements.unserved(service, *address).is_some() && outcomes.failure().is_some();
+        is_handover |= outcomes.is_handover() && void.is_none() && !is_unserved;
         parts.extend(void);
     }
     // Warnings come last, so that they do not change the beginning of the message.

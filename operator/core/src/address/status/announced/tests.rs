@@ -251,6 +251,24 @@ fn each_service_on_an_announced_address_has_its_own_condition() {
 }
 
 #[test]
+fn wait_for_the_node_of_the_only_pod_is_no_handover() {
+    let address = ip("192.0.2.1");
+    let witness = SpeakerStatus { dead_nodes: vec!["c".to_owned()], ..terms(&[], &[]) };
+    let unserved = vec![UnservedService::new(
+        "default/gone".to_owned(),
+        address,
+        AnnouncementReason::EndpointsDown,
+        vec!["c".into()],
+    )];
+    let waiting = SpeakerStatus { unserved, ..witness.clone() };
+    let all = cluster(&[&waiting, &witness, &terms(&[], &[])], &[]);
+    for (name, is_handover) in [("web", true), ("gone", false)] {
+        let found = super::announced_condition(&all, &ServiceKey::new("default", name), &[address]).unwrap();
+        assert_eq!((found.announced, found.is_handover), (false, is_handover), "{name}");
+    }
+}
+
+#[test]
 fn pool_for_node_addresses_is_a_warning_if_no_node_has_any_of_them() {
     let pool = serde_json::json!({
         "name": "node", "origin": "Stack", "spec": {"addresses": ["192.0.2.1"], "allowNodeAddresses": true},
