@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow};
 use crds::names::object::API_SERVER;
 use serde_json::Value;
 
@@ -58,6 +58,17 @@ impl std::fmt::Display for ProbesDisagree {
     }
 }
 
+/// Marks an error about an address that has a path, but no answer. If the fault lies behind a node that announces the
+/// address, `Announced` is right, and only `Reachable` can show that fault.
+#[derive(Debug)]
+pub(super) struct PathTimesOut;
+
+impl std::fmt::Display for PathTimesOut {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("an announced address does not answer")
+    }
+}
+
 /// Compares once, and returns the number of Services that were compared.
 ///
 /// # Errors
@@ -94,13 +105,18 @@ fn compare_service(lab: &Lab, routers: &[Netns], service: &Value) -> Result<()> 
     let macs = lab.all_nodes().iter().map(|node| (node.name().to_owned(), node.host().mac().to_lowercase())).collect();
     let (reachable, _, probes) = condition(service, REACHABLE);
     // An address can be announced and still not answer, if the Service says so.
-    let is_reported = status == "True" && reachable == "False" && seen.iter().all(|seen| seen.reply > Reply::NoPath);
-    ensure!(
-        is_reported || agrees((&status, &reason, &message), &seen, &macs),
-        "Service {}/{} says Announced={status} ({reason}: {message}), but a client sees {seen:?}",
-        metadata["namespace"].as_str().unwrap_or_default(),
-        metadata["name"].as_str().unwrap_or_default(),
-    );
+    let has_paths = status == "True" && seen.iter().all(|seen| seen.reply > Reply::NoPath);
+    let is_reported = has_paths && reachable == "False";
+    if !is_reported && !agrees((&status, &reason, &message), &seen, &macs) {
+        let error = anyhow!(
+            "Service {}/{} says Announced={status} ({reason}: {message}) and Reachable={reachable}, but a client sees {seen:?}",
+            metadata["namespace"].as_str().unwrap_or_default(),
+            metadata["name"].as_str().unwrap_or_default(),
+        );
+        let times_out = has_paths && seen.iter().any(|seen| seen.reply == Reply::Timeout);
+        return Err(if times_out { error.context(PathTimesOut) } else { error });
+    }
+
     // The client tries only one port, and a warning names a fault that lies before the node.
     let is_comparable = port.is_some() && spec["ports"][1].is_null() && reason == "Announced";
     if is_comparable && !probes_agree(&reachable, &seen) {

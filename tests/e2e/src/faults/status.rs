@@ -17,7 +17,7 @@ use anyhow::{Result, ensure};
 use crds::names::object::OPERATOR_LEASE;
 use jiff::{SignedDuration, Timestamp};
 
-use super::comparison::{ProbesDisagree, compare};
+use super::comparison::{PathTimesOut, ProbesDisagree, compare};
 use crate::lab::Lab;
 use crate::platform::NAMESPACE;
 use crate::wait::POLL;
@@ -32,12 +32,14 @@ const PROBE_LIMIT: Duration = Duration::from_secs(30);
 const LEASE_AGE: SignedDuration = SignedDuration::from_secs(3);
 
 static LAB: OnceLock<&Lab> = OnceLock::new();
-static STATE: Mutex<State> = Mutex::new(State { pending: None, exceptions: 0, failures: Vec::new() });
+static STATE: Mutex<State> =
+    Mutex::new(State { pending: None, exceptions: 0, forwarding_faults: 0, failures: Vec::new() });
 
 struct State {
     /// The latest change, until the status has been compared.
     pending: Option<Change>,
     exceptions: usize,
+    forwarding_faults: usize,
     failures: Vec<String>,
 }
 
@@ -65,6 +67,23 @@ impl Drop for Unknown {
     fn drop(&mut self) {
         state().exceptions -= 1;
         repaired(format!("the time in which {}", self.0));
+    }
+}
+
+/// A time in which a node announces its addresses, but forwards nothing. It ends when this is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct NotForwarding(());
+
+/// Gives a timeout behind an announced address the time limit of `Reachable`, because only probes can find its cause.
+pub fn not_forwarding() -> NotForwarding {
+    state().forwarding_faults += 1;
+    NotForwarding(())
+}
+
+impl Drop for NotForwarding {
+    fn drop(&mut self) {
+        state().forwarding_faults -= 1;
     }
 }
 
@@ -172,7 +191,8 @@ fn settle(change: &Change, waits_for_leader: bool) {
 }
 
 fn limit(error: &anyhow::Error) -> Duration {
-    if error.is::<ProbesDisagree>() { PROBE_LIMIT } else { LIMIT }
+    let is_behind_node = error.is::<PathTimesOut>() && state().forwarding_faults > 0;
+    if error.is::<ProbesDisagree>() || is_behind_node { PROBE_LIMIT } else { LIMIT }
 }
 
 /// How long the operator's leader has held the Lease; `None` without a leader. An unreadable Lease excuses nothing.

@@ -229,6 +229,7 @@ fn stop_forwarding(
     let is_flush = matches!(injection.fault, Fault::Flush(_));
     let fault = if is_flush { ForwardingFault::FirewallReloaded } else { ForwardingFault::Firewall };
     world.note(format_args!("node {node} stops forwarding: {fault:?}"));
+    let not_forwarding = status::not_forwarding();
     fault.inject(world.lab, node)?;
     if injection.is_short() {
         sleep(injection.length);
@@ -240,6 +241,7 @@ fn stop_forwarding(
     }
 
     fault.repair(world.lab, node)?;
+    drop(not_forwarding);
     let netns = world.lab.node(node)?.netns()?;
     if is_flush {
         for family in ["ip", "ip6"] {
