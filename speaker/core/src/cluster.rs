@@ -11,7 +11,7 @@ use resolved::{ConfiguredPeer, Family, PeerConfig, Target};
 
 use crate::eligibility::{Holding, Needs, Pools, is_excluded};
 use crate::nodes::NodeState;
-use crate::view::{Configuration, Interface, OwnPods, Pool, Service, View};
+use crate::view::{Configuration, Interface, MemberRecord, OwnPods, Pool, Service, View};
 
 /// A view, prepared for questions about single addresses.
 #[derive(Debug)]
@@ -76,8 +76,12 @@ impl<'a> Cluster<'a> {
 
     /// Whether all live speakers know this [election rule](crate::layer2::election::ELECTION_RULE).
     pub(crate) fn all_know_rule(&self, rule: u32) -> bool {
-        let mut records = self.nodes.iter().filter(|node| node.is_alive()).filter_map(|node| node.record);
-        records.all(|record| record.election_rule >= rule)
+        self.live_records().all(|record| record.election_rule >= rule)
+    }
+
+    /// The records of the nodes that are not dead.
+    pub(crate) fn live_records(&self) -> impl Iterator<Item = &'a MemberRecord> {
+        self.nodes.iter().filter(|node| node.is_alive()).filter_map(|node| node.record)
     }
 
     pub(crate) fn is_api_server(&self, holding: &Holding<'_>) -> bool {

@@ -30,8 +30,7 @@ impl<'a> Affinity<'a> {
 
         // A node in hold-down may have missed a change of the pods.
         let is_serving = view.node_state(&view.node).rank == Rank::Serving;
-        let mut records = cluster.nodes.iter().filter(|node| node.is_alive()).filter_map(|node| node.record);
-        let all_relay = view.configuration.settings.node_rules && records.all(|record| record.relays);
+        let all_relay = view.configuration.settings.node_rules && cluster.live_records().all(|record| record.relays);
         Some(Self { view, can_relay: is_serving && all_relay })
     }
 
