@@ -435,9 +435,12 @@ pub fn announced_condition(
     for (address, outcomes) in &reported {
         parts.extend(outcomes.describe(*address, first_withheld.or(outcomes.failure())));
         let (mut failure, mut void) = (outcomes.failure(), None);
+        let unserved = announcements.unserved(service, *address);
+        // An address that waits for the node of its pods has no owner either, but no handover will end that.
+        let is_unserved = failure.is_some() && unserved.is_some();
         if failure.is_some() {
             void = announcements.describe_void(*address);
-        } else if let Some((reason, message)) = announcements.unserved(service, *address) {
+        } else if let Some((reason, message)) = unserved {
             let fix = AnnouncementReason::parse(reason).and_then(AnnouncementReason::fix);
             let fix = fix.map(|fix| format!(": {fix}")).unwrap_or_default();
             let cause = cause(reason, message, first_withheld.or(Some(reason)));
@@ -445,8 +448,6 @@ pub fn announced_condition(
             failure = Some(reason);
         }
         first_withheld = first_withheld.or(failure);
-        // An address that waits for the node of its pods has no owner either, but no handover will end that.
-        let is_unserved = announcements.unserved(service, *address).is_some() && outcomes.failure().is_some();
         is_handover |= outcomes.is_handover() && void.is_none() && !is_unserved;
         parts.extend(void);
     }
