@@ -143,9 +143,11 @@ impl State {
             }
             probe @ (Probe::NotNeeded | Probe::Pending { .. } | Probe::Answered { .. } | Probe::Unanswered) => probe,
         };
+        // A responder does not probe for an address that it has taken, even if no report has listed that address yet.
+        let is_answering = facts.was_announced || self.conflict_probe == Probe::Unanswered;
         self.owner_probe = match self.owner_probe.at(now) {
             _ if !facts.owners_unverified => Probe::NotNeeded,
-            Probe::NotNeeded if facts.was_announced => Probe::Unanswered,
+            Probe::NotNeeded if is_answering => Probe::Unanswered,
             Probe::NotNeeded => Probe::Pending { until: now + OWNER_PROBE_TIMEOUT },
             probe @ (Probe::Pending { .. } | Probe::Answered { .. } | Probe::Unanswered) => probe,
         };

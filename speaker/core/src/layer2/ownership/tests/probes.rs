@@ -24,6 +24,16 @@ fn newly_allocated_address_is_probed_and_reported_once_unanswered() {
 }
 
 #[test]
+fn address_is_reported_if_owners_become_unverified_just_after_it_was_taken() {
+    let mut world = World::started();
+    world.give("x", 1, Some(ME));
+    world.event(&Output::Taken { address: ip("x") });
+    world.owners_unverified = true;
+    world.update();
+    assert_eq!(world.reported("x"), Reported::Announced);
+}
+
+#[test]
 fn at_a_start_only_addresses_that_were_never_in_service_are_probed() {
     let mut world = World::default();
     world.give("x", 7, Some(ME));
@@ -213,6 +223,7 @@ struct World {
     reported: Announcements,
     now: Instant,
     stay: bool,
+    owners_unverified: bool,
     answering: BTreeMap<IpAddr, NodeName>,
 }
 
@@ -224,6 +235,7 @@ impl Default for World {
             elected: Announcements::default(),
             reported: Announcements::default(),
             stay: false,
+            owners_unverified: false,
             answering: BTreeMap::new(),
             now: epoch(),
         }
@@ -272,7 +284,8 @@ impl World {
         };
         let (elected, held) = (&self.elected, self.elected.addresses.keys().copied());
         let addresses = &Vec::from_iter(BTreeSet::from_iter(held.chain(self.ownership.take_due(true, self.now))));
-        let election = Election { view: &view, addresses, elected, reported: &self.reported, owners_unverified: false };
+        let owners_unverified = self.owners_unverified;
+        let election = Election { view: &view, addresses, elected, reported: &self.reported, owners_unverified };
         self.ownership.handle_election(&election, self.now);
         self.reported = self.ownership.report(&view, elected, &self.reported);
     }
