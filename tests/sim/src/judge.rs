@@ -1,6 +1,7 @@
 //! Checks docs/concepts/guarantees.md. The judge reads the models and the published status, and calls no decision.
 
 pub(crate) mod comparison;
+mod experience;
 mod forecast;
 pub(crate) mod healing;
 mod inner_clients;
@@ -8,18 +9,17 @@ mod new_connections;
 mod open_connections;
 mod status;
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::time::{Duration, Instant};
 
 use steps::{Fault, Injection, Operation, Step, limits};
 
 use crate::layout::{Profile, Protections};
-use crate::model::api::Reach;
 use crate::model::clients::Connection;
 use crate::model::node::{self, NodeId};
-use crate::model::{Cluster, Service, TICK, router, trace};
+use crate::model::{Cluster, Service, router, trace};
 use crate::world::World;
+use experience::{Experience, Trouble};
 use new_connections::Allowance;
 
 /// A promise that a scenario has broken.
@@ -92,85 +92,6 @@ impl Events {
         let fault = self.fault?;
         let is_death = fault.injection.fault.is_death();
         (is_death && self.operation.is_none()).then_some((fault, fault.victim?))
-    }
-}
-
-/// The parts of a step whose effect on the clients depends on timing.
-#[derive(Debug, Default)]
-struct Trouble {
-    /// The nodes with a fault or an overload.
-    nodes: Vec<NodeId>,
-    reboots_server: bool,
-}
-
-/// What the clients of one Service have seen in a step.
-#[derive(Debug, Clone, Default)]
-struct Experience {
-    /// The time for which new connections failed, weighted by their share.
-    lost: Duration,
-    /// The part of that whose length can differ by chance between two runs.
-    lost_by_chance: Duration,
-    last_failure: Option<Instant>,
-    /// The nodes that had an endpoint at any time during the step.
-    listed_nodes: BTreeSet<NodeId>,
-    /// The nodes that its packets entered and those that had its pods, just before the fault.
-    exposure: [Vec<NodeId>; 2],
-    /// The nodes that had a serving pod at any time during the fault.
-    serving_nodes: BTreeSet<NodeId>,
-    /// Whether a Service with other pods has the same address.
-    has_partner: bool,
-    /// Each list of nodes that its packets have entered, in order.
-    entries: Vec<Vec<NodeId>>,
-}
-
-impl Experience {
-    fn add_tick(&mut self, world: &World, service: &Service, failing: f64, trouble: &Trouble) {
-        let cluster = &world.cluster;
-        // A pod that Kubernetes has given up answers only through a kube-proxy that has missed that.
-        let has_pod = cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_serving);
-        let share = if has_pod { failing } else { 1.0 };
-        if share == 0.0 {
-            return;
-        }
-        self.last_failure = Some(cluster.now);
-        self.lost += TICK.mul_f64(share);
-
-        // A session returns after a random backoff, before or after its node's kube-proxy. Preemption can lead an
-        // address away from a fault.
-        let is_chance = if service.is_routed {
-            let reconnects = |node: &NodeId| cluster.nodes[*node].is_up() && !cluster.router.has_connection(*node);
-            let is_early = |node: &NodeId| {
-                trouble.nodes.contains(node) && cluster.nodes[*node].is_up() && cluster.proxy_lags(*node, service)
-            };
-            let entry_nodes = cluster.entry_nodes(service);
-            (entry_nodes.is_empty() && cluster.api.nodes.keys().any(reconnects)) || entry_nodes.iter().any(is_early)
-        } else {
-            cluster.entry_nodes(service).iter().any(|node| trouble.nodes.contains(node))
-        };
-        // A marked pod returns with its kubelet's next sync, which matters only if the other pods have failed meanwhile.
-        let awaits_kubelet = !has_pod && cluster.pods_of(service.workload).any(|pod| pod.status.is_marked);
-        // A service proxy may or may not hear of a pod's replacement just before the API server freezes.
-        let has_missed_replacement = || {
-            cluster.api_on_segment() != Reach::Answers
-                && cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_terminating)
-                && cluster.entry_nodes(service).iter().any(|node| cluster.proxy_lags(*node, service))
-        };
-        // Kubernetes may or may not correct the EndpointSlices before the operation stops the control plane.
-        let awaits_control_plane = || {
-            let mut listed = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_serving);
-            let are_right = has_pod && listed.all(|endpoint| new_connections::works(cluster, service, endpoint));
-            trouble.reboots_server && !world.has_controller_manager() && !are_right
-        };
-        // An address waits for the speaker of its pod's node. After a quick boot, a `hostNetwork` pod can be faster.
-        let awaits_speaker = || {
-            let has_booted = |node: NodeId| cluster.nodes[node].booted_at >= Some(cluster.step_began);
-            let mut listed = cluster.api.endpoints(service.workload).iter();
-            let are_pods_back = has_pod && listed.all(|pod| node::with_address(pod.address).is_some_and(has_booted));
-            !service.is_routed && are_pods_back && cluster.entry_nodes(service).is_empty()
-        };
-        if is_chance || awaits_kubelet || has_missed_replacement() || awaits_control_plane() || awaits_speaker() {
-            self.lost_by_chance += TICK.mul_f64(share);
-        }
     }
 }
 
