@@ -539,4 +539,14 @@ mod long {
             "cordon:2 mistake:0+shutdown:0@72 roll-operator+shutdown:2@547",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn connection_survives_while_speakers_disagree_about_a_hung_node() {
+        replay(
+            5_200_093,
+            "nodes:5 servers:0 production fast-routes routed-cluster:1",
+            "uncordon:0+other-announcer:0@2187 commit:2429+long-firewall:1@594 roll-application roll-speakers+2s-power-cut:1@2939 drain:0+1s-hang:4@2366",
+        );
+    }
 }

@@ -81,10 +81,10 @@ impl<'a> Network<'a> {
         self.neighbors.len() - self.outside_ring.len() + 1
     }
 
-    /// The hops that take a segment once around the ring. Other nodes may already include a neighbor that is returning.
+    /// The hops that take a segment once around the ring. The ring of another node may include a neighbor that this
+    /// node leaves out, because speakers see a node go and return at different times.
     pub(super) fn round_trip(&self) -> usize {
-        let is_any_away = self.outside_ring.iter().any(|node| self.neighbors[node].role == Role::Away);
-        self.ring_size() + usize::from(is_any_away && self.ring_size() > 2)
+        self.ring_size() + usize::from(!self.outside_ring.is_empty() && self.ring_size() > 2)
     }
 
     /// The next neighbor by name, so that each node is the partner of one other.
