@@ -549,4 +549,14 @@ mod long {
             "uncordon:0+other-announcer:0@2187 commit:2429+long-firewall:1@594 roll-application roll-speakers+2s-power-cut:1@2939 drain:0+1s-hang:4@2366",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn booting_node_leaves_its_route_to_a_drained_node_without_heartbeats() {
+        replay(
+            5_201_999,
+            "nodes:3 servers:0 recommended routed-cluster:1 routed-local:3",
+            "cordon:1+10s-shutdown:0@3254 reboot:2+8s-firewall:0@155",
+        );
+    }
 }

@@ -42,6 +42,8 @@ pub struct Input<'a> {
     pub stale: &'a StaleSessions,
     /// How far this node has drained.
     pub phase: Phase,
+    /// Whether this speaker has ever found its node fit. If not, the node has probably just booted.
+    pub has_been_fit: bool,
     /// Sets the MED if `fastFailover.routes` is on.
     pub med_counter: MedCounter,
 }
@@ -91,8 +93,7 @@ pub enum Reason {
 /// Keeps the routes of every peer of this node up to date.
 #[derive(Debug, Default)]
 pub struct Selection {
-    /// The outdated addresses concern all others, because one of them ends its whole aggregate.
-    tracker: Tracker<(bool, StaleSessions, Phase, MedCounter, Option<AddressSet>)>,
+    tracker: Tracker<Context>,
     decisions: Decisions,
     announced: SharedMap<IpAddr, Route>,
     /// The distinct paths so far, so that addresses of different passes share their lists.
@@ -102,14 +103,32 @@ pub struct Selection {
     basis: Option<(Arc<Configuration>, MedCounter)>,
 }
 
+/// The inputs whose change concerns every address.
+#[derive(Debug, PartialEq)]
+struct Context {
+    is_api_server_failing: bool,
+    stale: StaleSessions,
+    phase: Phase,
+    has_been_fit: bool,
+    med_counter: MedCounter,
+    /// One outdated address ends its whole aggregate.
+    outdated: Option<AddressSet>,
+}
+
 impl Selection {
     /// Evaluates the addresses that have changed since the last call, and returns all routes.
     pub fn routes<'a>(&mut self, input: &Input<'a>) -> Routes<'a> {
-        let Input { view, is_api_server_failing, stale, phase, med_counter } = *input;
+        let Input { view, is_api_server_failing, stale, phase, has_been_fit, med_counter } = *input;
         let Configuration { bgp_advertisements: advertisements, peers, settings, .. } = &*view.configuration;
-        let changes = self
-            .tracker
-            .changes(view, (is_api_server_failing, stale.clone(), phase, med_counter, view.outdated.clone()));
+        let context = Context {
+            is_api_server_failing,
+            stale: stale.clone(),
+            phase,
+            has_been_fit,
+            med_counter,
+            outdated: view.outdated.clone(),
+        };
+        let changes = self.tracker.changes(view, context);
         let is_current = |(configuration, counter): &(_, _)| {
             Arc::ptr_eq(configuration, &view.configuration) && *counter == med_counter
         };
@@ -217,7 +236,7 @@ fn decide(input: &Input<'_>, others: &Others<'_, '_>, own: &Result<OwnPath, Reas
         _ if is_node_address => Err(Reason::Shared(Withheld::AddressInUse)),
         Err(reason) => Err(*reason),
         Ok(_) if !holding.is_served_on(&input.view.node) => Err(Reason::Shared(Withheld::NoLocalEndpoints)),
-        Ok(_) if others.can_replace(cause, input.stale) => {
+        Ok(_) if others.can_replace(cause, input) => {
             has_other_node = true;
             Err(Reason::Shared(cause.unwrap_or(Withheld::NoLocalEndpoints)))
         }

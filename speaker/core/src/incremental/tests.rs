@@ -201,7 +201,14 @@ impl Speaker {
     fn follow(&mut self, world: &World, Report { view, announcements: layer2, .. }: &Report) -> [String; 5] {
         let (Derived { routes, rules, relay, planner }, &World { phase, now, .. }) = (&mut self.derived, world);
         let (stale, interfaces, med_counter) = (&StaleSessions::default(), &world.interfaces(0), MedCounter(0));
-        let routes = routes.routes(&routes::Input { view, is_api_server_failing: false, stale, phase, med_counter });
+        let routes = routes.routes(&routes::Input {
+            view,
+            is_api_server_failing: false,
+            stale,
+            phase,
+            has_been_fit: true,
+            med_counter,
+        });
         let link =
             |(interface, index)| node_rules::Link { interface, index, mtu: 1500, default_routes: vec![], vrf: None };
         let (links, bgp) = (&Vec::from_iter(interfaces.iter().cloned().zip(2..).map(link)), &routes.addresses);

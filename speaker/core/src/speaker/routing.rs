@@ -29,6 +29,7 @@ pub(super) struct Routing {
     pub(super) med: MedState,
     pub(super) has_session: bool,
     has_selected: bool,
+    has_been_fit: bool,
     drain: Drain,
     catch_up: CatchUp,
     selection: Selection,
@@ -40,6 +41,7 @@ impl Default for Routing {
             med: MedState::Learning(MedCounter::default()),
             has_session: false,
             has_selected: false,
+            has_been_fit: false,
             drain: Drain::default(),
             catch_up: CatchUp::default(),
             selection: Selection::default(),
@@ -61,6 +63,7 @@ impl Routing {
             return None;
         }
         self.has_selected = true;
+        self.has_been_fit |= health.verdict.cause.is_none();
 
         let must_signal = self.must_signal(known, &observed.speakers, now);
         let mut phase = self.drain_phase(health.verdict.cause, &observed.speakers, now);
@@ -84,6 +87,7 @@ impl Routing {
             stale: &known.outages.stale_sessions,
             is_api_server_failing: known.is_api_server_failing(),
             phase,
+            has_been_fit: self.has_been_fit,
             med_counter: self.med.counter(),
         });
         Some(PeerRoutes {

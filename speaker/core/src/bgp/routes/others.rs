@@ -3,7 +3,7 @@
 use resolved::ConfiguredPeer;
 use resolved::paths::{Paths, Routers};
 
-use super::StaleSessions;
+use super::{Input, StaleSessions};
 use crate::cluster::{Cluster, connected};
 use crate::eligibility::{EndpointState, Holding, Prospect, Withheld};
 use crate::nodes::{NodeState, Rank};
@@ -21,6 +21,8 @@ struct OwnRoute {
     cause: Option<Withheld>,
     /// The node has a fault, and does not merely drain.
     is_broken: bool,
+    /// Probes have shown that the node's rules do not work, or it has yet to get any.
+    lacks_rules: bool,
 }
 
 /// The other nodes that may announce an address.
@@ -45,17 +47,15 @@ impl<'a, 'c> Others<'a, 'c> {
     /// Whether the routers keep a better route to the address if this node withdraws its own. As in the
     /// layer-2 election, the state of the endpoints ranks first, and the node's rank second.
     ///
-    /// `cause` comes from this node's own checks, and membership only makes other nodes `stale`. So a death can restore
+    /// `cause` comes from this node's own checks, and membership only makes other nodes stale. So a death can restore
     /// a route, but a lost heartbeat withdraws none.
-    pub(super) fn can_replace(&self, cause: Option<Withheld>, stale: &StaleSessions) -> bool {
+    pub(super) fn can_replace(&self, cause: Option<Withheld>, input: &Input<'_>) -> bool {
         let Some(position) = self.cluster.me else { return false };
         let Ok(routers) = &self.paths.bgp.nodes[position] else { return false };
         let me = &self.cluster.nodes[position];
-        let own = OwnRoute {
-            endpoints: self.endpoints(me),
-            cause,
-            is_broken: cause.is_some_and(|cause| cause != Withheld::Draining || matches!(me.rank, Rank::Broken(_))),
-        };
+        let is_broken = cause.is_some_and(|cause| cause != Withheld::Draining || matches!(me.rank, Rank::Broken(_)));
+        let lacks_rules = cause == Some(Withheld::NodeNotForwarding) || (is_broken && !input.has_been_fit);
+        let own = OwnRoute { endpoints: self.endpoints(me), cause, is_broken, lacks_rules };
 
         // A route without any flaw yields only to a taken-out node that is the only path to the pods.
         let is_steady = own.endpoints == EndpointState::Steady;
@@ -63,7 +63,7 @@ impl<'a, 'c> Others<'a, 'c> {
             return false;
         }
 
-        let better = self.iter().filter(|(node, _)| self.is_better(node, &own, stale));
+        let better = self.iter().filter(|(node, _)| self.is_better(node, &own, input.stale));
         let mut senders = better.clone().filter(|other| self.has_session(*other));
         let Some((first_sender, _)) = senders.next() else { return false };
 
@@ -98,9 +98,8 @@ impl<'a, 'c> Others<'a, 'c> {
         }
 
         // A node yields to a drained one if it is broken, or its pod is about to exit. Without membership it would miss
-        // that node's shutdown, so it then yields only if probes have shown that its own rules do not work.
-        let may_yield =
-            own.cause == Some(Withheld::NodeNotForwarding) || self.cluster.view.configuration.needs_membership();
+        // that node's shutdown, so it then yields only if its own route serves nobody.
+        let may_yield = own.lacks_rules || self.cluster.view.configuration.needs_membership();
         // A drained node restores its route only when it sees that pod terminate, so the two routes overlap.
         let view = self.cluster.view;
         let has_overlapped = own.is_broken || !self.holding.is_listed(&view.node, &view.departing);

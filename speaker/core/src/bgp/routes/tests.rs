@@ -33,6 +33,7 @@ struct World {
     stale: std::cell::RefCell<StaleSessions>,
     now: std::time::Instant,
     phase: Phase,
+    has_been_fit: bool,
     med_counter: MedCounter,
 }
 
@@ -69,6 +70,7 @@ impl World {
             stale: Default::default(),
             now: epoch(),
             phase: Phase::Serving,
+            has_been_fit: true,
             med_counter: MedCounter(0),
         }
     }
@@ -111,6 +113,7 @@ impl World {
             stale,
             is_api_server_failing,
             phase: self.phase,
+            has_been_fit: self.has_been_fit,
             med_counter: self.med_counter,
         });
         (
@@ -477,6 +480,15 @@ fn node_with_an_unhealthy_proxy_withdraws_for_a_drained_node_only_with_membershi
     world.member("b").availability = Availability::Draining;
     assert_eq!(world.reason(), None);
     world.configuration.settings.node_rules = true;
+    assert_eq!(world.reason(), Some(Reason::Shared(Withheld::KubeProxyUnhealthy)));
+}
+
+#[test]
+fn node_whose_proxy_has_yet_to_start_leaves_its_routes_to_a_drained_node() {
+    let mut world = World::new();
+    world.phase = Phase::Withdrawn(Withheld::KubeProxyUnhealthy);
+    world.has_been_fit = false;
+    world.member("b").availability = Availability::Draining;
     assert_eq!(world.reason(), Some(Reason::Shared(Withheld::KubeProxyUnhealthy)));
 }
 

@@ -175,6 +175,7 @@ fn decided(decision: &Decision, nodes: &[Node]) -> Announced {
             is_api_server_failing: false,
             stale: &stale,
             phase: Phase::Serving,
+            has_been_fit: true,
             med_counter: view::MedCounter::default(),
         });
         for route in routes.addresses.values() {
