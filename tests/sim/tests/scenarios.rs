@@ -559,4 +559,14 @@ mod long {
             "cordon:1+10s-shutdown:0@3254 reboot:2+8s-firewall:0@155",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn pod_is_replaced_on_the_node_that_keeps_its_address_through_an_outage() {
+        replay(
+            5_300_942,
+            "nodes:3 servers:3 production lan-cluster:1 lan-cluster:1 lan-cluster:1 lan-cluster:3",
+            "roll-application+unplug:2@2377",
+        );
+    }
 }

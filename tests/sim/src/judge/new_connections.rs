@@ -147,7 +147,10 @@ impl Allowance {
                     || events.operation.is_some_and(Operation::replaces_speakers);
                 let are_others_drained =
                     cluster.api.nodes.iter().all(|(node, object)| Some(*node) == fault.victim || object.is_cordoned);
-                let is_last_resort = self.possible_nodes == 0 || are_others_drained;
+                let has_all_pods = !service.is_routed
+                    && events.profile != Profile::None
+                    && cluster.api.endpoints(service.workload).iter().all(|pod| Some(pod.node) == fault.victim);
+                let is_last_resort = self.possible_nodes == 0 || are_others_drained || has_all_pods;
                 (is_unnoticed || is_last_resort) && lagging.any(|node| Some(node) == fault.victim)
             }
             Fault::PowerCut(_)
