@@ -569,4 +569,14 @@ mod long {
             "roll-application+unplug:2@2377",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn only_server_boots_while_an_overloaded_pod_fails_the_probes() {
+        replay(
+            5_202_548,
+            "nodes:6 servers:1 production routed-local:3 routed-cluster:1 routed-cluster:1",
+            "roll-application overload:5+power-cut:0@114",
+        );
+    }
 }

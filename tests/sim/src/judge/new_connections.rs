@@ -9,7 +9,7 @@ use super::{Check, Events, Finding, ScheduledFault};
 use crate::layout::Profile;
 use crate::model::api::Reach;
 use crate::model::node::{self, NodeId};
-use crate::model::pod::{Endpoint, Pod, Workload};
+use crate::model::pod::{APPLICATION, Endpoint, Pod, Workload};
 use crate::model::{Cluster, Service, router};
 use crate::world::World;
 
@@ -288,8 +288,9 @@ fn lacks_pods(world: &World, service: &Service, events: &Events) -> bool {
             |node: &NodeId| Some(*node) != victim && cluster.nodes[*node].booted_at >= Some(cluster.step_began);
         let is_unknown_death =
             has_booted && !service.is_local && cluster.entry_nodes(service).iter().any(has_missed_death);
-        // A speaker recognizes the pods from before its boot by their TCP ports.
-        let is_unchecked = has_booted && service.is_udp;
+        // A speaker recognizes the pods from before its boot by their TCP ports, unless their Service's probes fail.
+        let fails_probes = events.overloaded_node.is_some() && service.workload == APPLICATION;
+        let is_unchecked = has_booted && (service.is_udp || fails_probes);
         is_unchecked || is_overloaded || has_exited_unseen || needs_node_rule || is_unknown_death
     })
 }

@@ -7,6 +7,9 @@ use super::node::NodeId;
 
 pub(crate) type PodId = u32;
 
+/// The application that a step rolls out or overloads.
+pub(crate) const APPLICATION: Workload = Workload::Application(0);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Workload {
     /// A position in the layout's list.

@@ -10,7 +10,7 @@ use super::Run;
 use crate::judge::Finding;
 use crate::model::api::{Key, Reach};
 use crate::model::node::{self, NodeId};
-use crate::model::pod::Workload;
+use crate::model::pod::{APPLICATION, Workload};
 use crate::model::{Cluster, trace};
 use crate::world::World;
 
@@ -19,9 +19,6 @@ const COMMAND_TIME: Duration = Duration::from_millis(200);
 const REBOOT_TIME: Duration = Duration::from_secs(5);
 /// A cordoned node keeps the `Local` Services that have no other pod, so a cordon has no end to wait for.
 const CORDON_TIME: Duration = Duration::from_secs(7);
-
-/// The application that is rolled out or overloaded.
-const APPLICATION: Workload = Workload::Application(0);
 
 impl Run {
     pub(super) fn operate(&mut self, operation: Operation) -> Result<(), Finding> {
