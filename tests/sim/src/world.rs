@@ -135,6 +135,12 @@ impl World {
         self.controllers.leads_since.is_some() && self.cluster.api_on_segment() == Reach::Answers
     }
 
+    /// Whether the API server answers a node again, and the watches of its speaker have yet to reconnect.
+    pub(crate) fn has_reconnecting_speaker(&self) -> bool {
+        let cluster = &self.cluster;
+        self.speakers.iter().any(|speaker| cluster.api.answers(speaker.node) && speaker.awaits_watches(cluster.now))
+    }
+
     /// Ends the hang of a node's processes.
     pub(crate) fn resume(&mut self, node: NodeId, gap: Duration) {
         self.cluster.nodes[node].is_hung = false;

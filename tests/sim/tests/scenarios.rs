@@ -579,4 +579,14 @@ mod long {
             "roll-application overload:5+power-cut:0@114",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn only_server_returns_while_its_single_pod_is_replaced() {
+        replay(
+            5_200_266,
+            "nodes:3 servers:1 production lan-cluster:1",
+            "new-node:2+10s-power-cut:0@1191 drain:0 reboot:1+7s-unplug:0@2900 +slow-api@218 roll-application+8s-unplug:0@1603",
+        );
+    }
 }

@@ -50,7 +50,7 @@ impl Experience {
 
         if depends_on_path(cluster, service, trouble)
             || awaits_kubelet(cluster, service)
-            || has_missed_replacement(cluster, service)
+            || has_missed_replacement(world, service)
             || awaits_control_plane(world, service, trouble)
             || awaits_speaker(cluster, service)
         {
@@ -83,11 +83,19 @@ fn awaits_kubelet(cluster: &Cluster, service: &Service) -> bool {
     !has_serving_pod(cluster, service) && cluster.pods_of(service.workload).any(|pod| pod.status.is_marked)
 }
 
-/// A service proxy may or may not hear of a pod's replacement just before the API server freezes.
-fn has_missed_replacement(cluster: &Cluster, service: &Service) -> bool {
-    cluster.api_on_segment() != Reach::Answers
-        && cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_terminating)
-        && cluster.entry_nodes(service).iter().any(|node| cluster.proxy_lags(*node, service))
+/// A service proxy may or may not hear of a pod's replacement just before the API server freezes. After an outage, the
+/// speaker that hears of it first leaves the address to one that has yet to reconnect.
+fn has_missed_replacement(world: &World, service: &Service) -> bool {
+    let cluster = &world.cluster;
+    if !cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_terminating) {
+        return false;
+    }
+
+    let entry_nodes = cluster.entry_nodes(service);
+    if entry_nodes.is_empty() {
+        return world.has_reconnecting_speaker();
+    }
+    cluster.api_on_segment() != Reach::Answers && entry_nodes.iter().any(|node| cluster.proxy_lags(*node, service))
 }
 
 /// Kubernetes may or may not correct the EndpointSlices before the operation stops the control plane.

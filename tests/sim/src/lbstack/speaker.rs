@@ -209,6 +209,11 @@ impl Process {
         self.answer_after(Duration::from_millis(5), Input::RulesApplied(update.relay.self_test), around);
     }
 
+    /// Whether the watches have yet to reconnect after an outage.
+    pub(crate) fn awaits_watches(&self, now: Instant) -> bool {
+        !self.watch.is_connected(now)
+    }
+
     fn follow_watches(&mut self, around: &mut Surroundings<'_>) {
         let now = around.cluster.now;
         let delivers = self.watch.delivers(around.cluster.api.reach[self.node], WATCH_RETRY, now);
