@@ -589,4 +589,14 @@ mod long {
             "new-node:2+10s-power-cut:0@1191 drain:0 reboot:1+7s-unplug:0@2900 +slow-api@218 roll-application+8s-unplug:0@1603",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn only_server_shuts_down_just_as_a_booted_pod_becomes_ready() {
+        replay(
+            5_401_048,
+            "nodes:3 servers:1 production cilium lan-cluster:3 lan-local:1 lan-cluster-udp:1 lan-cluster:1",
+            "reboot:0+2s-power-cut:2@1349",
+        );
+    }
 }

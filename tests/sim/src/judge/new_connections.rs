@@ -127,6 +127,13 @@ impl Allowance {
             return true;
         }
 
+        // The operation may shut the only server down before the service proxies have heard of a change.
+        let stops_only_server =
+            events.stopped_node.is_some_and(|node| cluster.nodes[node].is_server) && cluster.layout.size.servers == 1;
+        if stops_only_server && lagging.clone().any(|node| !cluster.proxy_syncs(node, service)) {
+            return true;
+        }
+
         // A kube-proxy reports itself healthy before its first sync, which needs the API server.
         let has_no_rules =
             |node: NodeId| cluster.nodes[node].proxy.as_ref().is_some_and(|proxy| proxy.programmed.is_none());
