@@ -599,4 +599,14 @@ mod long {
             "reboot:0+2s-power-cut:2@1349",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn one_of_two_nodes_boots_while_the_new_speaker_still_joins() {
+        replay(
+            5_607_540,
+            "nodes:2 servers:1 production bfd routed-cluster:2",
+            "cordon:1 roll-speakers+1s-power-cut:0@3425",
+        );
+    }
 }

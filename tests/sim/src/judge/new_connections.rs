@@ -293,8 +293,10 @@ fn lacks_pods(world: &World, service: &Service, events: &Events) -> bool {
             Some(endpoint.node) == victim && (!service.is_local || has_booted) && !events.has_node_rules;
         let has_missed_death =
             |node: &NodeId| Some(*node) != victim && cluster.nodes[*node].booted_at >= Some(cluster.step_began);
-        let is_unknown_death =
-            has_booted && !service.is_local && cluster.entry_nodes(service).iter().any(has_missed_death);
+        let has_missed_speaker = events.fault.is_some_and(|fault| has_missed_member(cluster, fault));
+        let is_unknown_death = has_booted
+            && !service.is_local
+            && (has_missed_speaker || cluster.entry_nodes(service).iter().any(has_missed_death));
         // A speaker recognizes the pods from before its boot by their TCP ports, unless their Service's probes fail.
         let fails_probes = events.overloaded_node.is_some() && service.workload == APPLICATION;
         let is_unchecked = has_booted && (service.is_udp || fails_probes);
