@@ -609,4 +609,14 @@ mod long {
             "cordon:1 roll-speakers+1s-power-cut:0@3425",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_that_has_missed_a_move_leaves_the_address_with_its_owner() {
+        replay(
+            5_402_256,
+            "nodes:5 servers:1 production cilium lan-cluster:3 lan-cluster:1 lan-cluster-udp:1 lan-cluster:1 lan-cluster:3",
+            "new-node:1+8s-hang:3@336 +8s-hang:4@2071",
+        );
+    }
 }

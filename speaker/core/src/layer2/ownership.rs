@@ -29,6 +29,7 @@
 //! member that it hears, and takes the address if the replies stop. Whatever each node has heard, one of them thus
 //! answers or probes.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -70,6 +71,10 @@ pub struct Ownership {
     inherited: Option<Arc<[IpAddr]>>,
     /// Whether membership has ever let this process answer.
     has_joined: bool,
+    /// Whether the owners were unverified in the last election.
+    is_unverified: bool,
+    /// When the owners last became unverified. This node may have missed announcements until then.
+    unverified_at: Option<Instant>,
 }
 
 /// The result of an election, with its context.
@@ -113,6 +118,11 @@ impl Ownership {
         is_verified: bool,
         now: Instant,
     ) -> bool {
+        let was_unverified = std::mem::replace(&mut self.is_unverified, !is_verified);
+        if self.is_unverified && !was_unverified {
+            self.unverified_at = Some(now);
+        }
+
         self.preempts =
             self.cold_start.preempts(view, membership, is_verified, now) && view.configuration.settings.addresses_stay;
         self.preempts
@@ -146,17 +156,23 @@ impl Ownership {
         self.states.changed.extend(addresses);
     }
 
-    /// Gives up the claim to each paused address whose Services name another owner. A node that was cut off has missed
-    /// the announcements of that owner, and would take the address back as soon as the owner falls silent.
+    /// Forgets each owner that this node knows only from before an outage, if the Services name another one. The node
+    /// has then missed that other owner's announcements, and would take the address from it without need.
     pub fn handle_reported_owners(&mut self, view: &View, addresses: &[IpAddr]) {
+        let nodes = LazyCell::new(|| view.nodes_by_mac());
         for &address in addresses {
-            if !self.states.get(address).is_some_and(|state| matches!(state.owner, Owner::LocalPaused { .. })) {
-                continue;
-            }
+            let Some(owner) = self.states.get(address).map(|state| state.owner) else { continue };
+            let remembered = match owner {
+                Owner::LocalPaused { .. } => Some(&view.node),
+                Owner::Member { mac, until } if self.unverified_at.is_some_and(|at| until < at + OWNER_TIMEOUT) => {
+                    nodes.get(&mac).copied()
+                }
+                Owner::Member { .. } | Owner::Local(_) | Owner::Unknown | Owner::Disputed => continue,
+            };
 
             let Some(holding) = view.services.holding(address) else { continue };
-            let has_reported_owner = view.live_nodes().any(|(node, _)| holding.is_reported_on(node.name));
-            if has_reported_owner && !holding.is_reported_on(&view.node) {
+            let is_confirmed = remembered.is_some_and(|node| holding.is_reported_on(node));
+            if !is_confirmed && view.live_nodes().any(|(node, _)| holding.is_reported_on(node.name)) {
                 self.states.change(address, |state| state.owner = Owner::Unknown);
             }
         }

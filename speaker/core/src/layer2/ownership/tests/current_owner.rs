@@ -1,7 +1,7 @@
 //! Current owners with preemption off, as node `a` tracks them with the members `b` and `c`.
 
 use super::*;
-use crate::view::{Interface, Liveness, Member, MemberRecord};
+use crate::view::{Interface, Liveness, Member, MemberRecord, Probing, Service, ServiceName};
 
 const OURS: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const B: Mac = Mac([2, 0, 0, 0, 0, 2]);
@@ -101,6 +101,25 @@ fn returning_member_keeps_only_what_it_announces_again() {
         ownership.handle_view(&view(), None, back + RESTART_GRACE);
         assert_eq!(owner(&ownership).as_deref(), expected, "{away} was away");
     }
+}
+
+#[test]
+fn owner_from_before_an_outage_is_forgotten_if_the_service_names_another() {
+    let later = epoch() + Duration::from_secs(1);
+    let owner_after = |had_outage: bool, reported: &str| {
+        let mut service = Service { addresses: [X].into(), ..Service::named(ServiceName::new("web", "shop")) };
+        service.probing.owners = [Probing::ticket(X, reported)].into();
+        let view = View { services: [service].into_iter().collect(), ..view() };
+
+        let mut ownership = owned_by_b(epoch());
+        ownership.handle_members(&view, None, !had_outage, later);
+        ownership.handle_reported_owners(&view, &[X]);
+        owner(&ownership)
+    };
+
+    assert_eq!(owner_after(true, "c"), None);
+    assert_eq!(owner_after(true, "b").as_deref(), Some("b"));
+    assert_eq!(owner_after(false, "c").as_deref(), Some("b"), "the condition lags behind a move");
 }
 
 #[test]
