@@ -619,4 +619,14 @@ mod long {
             "new-node:1+8s-hang:3@336 +8s-hang:4@2071",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn address_waits_longer_than_its_host_network_pod_without_a_quorum() {
+        replay(
+            5_608_292,
+            "nodes:3 servers:3 production lan-cluster:3 lan-cluster:2 lan-cluster-udp:1 host-network,lan-cluster:1",
+            "reboot:1+1s-power-cut:0@2688",
+        );
+    }
 }

@@ -110,7 +110,7 @@ fn awaits_control_plane(world: &World, service: &Service, trouble: &Trouble) -> 
 }
 
 /// An address waits for the speaker of its pod's node. After a quick boot, a `hostNetwork` pod can be faster.
-fn awaits_speaker(cluster: &Cluster, service: &Service) -> bool {
+pub(super) fn awaits_speaker(cluster: &Cluster, service: &Service) -> bool {
     if service.is_routed || !has_serving_pod(cluster, service) || !cluster.entry_nodes(service).is_empty() {
         return false;
     }

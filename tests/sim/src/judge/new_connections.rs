@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use steps::limits::{self, ABANDONED, CATCH_UP, FAILOVER, RECONNECT};
 use steps::{Fault, Operation};
 
+use super::experience::awaits_speaker;
 use super::{Check, Events, Finding, ScheduledFault};
 use crate::layout::Profile;
 use crate::model::api::Reach;
@@ -21,6 +22,8 @@ const FAILOVER_DURING_JOIN: Duration = Duration::from_secs(3);
 const HANG_PROOF: Duration = Duration::from_secs(1);
 /// A speaker reads the records of the other members within this time, and also notices a death within it.
 const JOIN: Duration = Duration::from_millis(500);
+/// A layer-2 address waits this long for a silent node that has all of its pods.
+const OWNER_WAIT: Duration = Duration::from_secs(15);
 /// The longest backoff of a BGP session.
 const SESSION_RETRY: Duration = Duration::from_secs(30);
 
@@ -223,6 +226,7 @@ impl Allowance {
                 let returns_at = fault.until.max(server_returns_at(cluster, events).unwrap_or(fault.until));
                 (fault.from + router::HOLD_TIME + FAILOVER).min(returns_at + RECONNECT)
             }
+            kind if kind.is_death() && awaits_speaker(cluster, service) => fault.from + OWNER_WAIT + FAILOVER,
             Fault::Hang(_) if layout.size.nodes == 2 && replaces_speakers => {
                 fault.from + FAILOVER_DURING_JOIN + HANG_PROOF
             }
