@@ -629,4 +629,14 @@ mod long {
             "reboot:1+1s-power-cut:0@2688",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn booted_node_takes_an_address_that_the_absent_pod_node_never_had() {
+        replay(
+            5_805_750,
+            "nodes:3 servers:1 production cilium lan-local:2 lan-local:1 lan-cluster:1 lan-cluster:1 lan-cluster:1 lan-cluster:1 lan-cluster-udp:2 lan-cluster:1",
+            "commit:20012+power-cut:2@0 reboot:0+5s-shutdown:1@1670",
+        );
+    }
 }

@@ -66,7 +66,6 @@ impl<'a> Affinity<'a> {
     /// nobody, and would give each flow a new source when the node returns.
     pub(super) fn absent_owner<'h>(self, holding: &Holding<'h>) -> Option<&'h NodeName> {
         let node = holding.node_with_all_pods()?;
-        let is_owner = self.view.answering.get(&holding.address).is_none_or(|owner| owner == node);
         let wait = *self.view.awaited.get(node)?;
 
         // A node can rejoin before its kernel reports the carrier.
@@ -74,7 +73,15 @@ impl<'a> Affinity<'a> {
         let has_carrier =
             || state.record.iter().flat_map(|record| &record.interfaces).any(|interface| interface.carrier);
         let is_absent = state.is_down() || (wait == Wait::Running && !has_carrier());
-        (is_owner && is_absent).then_some(node)
+        (is_absent && !self.has_other_owner(holding, node)).then_some(node)
+    }
+
+    /// A speaker that has heard no owner, as after a boot, goes by the Services' conditions.
+    fn has_other_owner(self, holding: &Holding<'_>, node: &NodeName) -> bool {
+        match self.view.answering.get(&holding.address) {
+            Some(owner) => owner != node,
+            None => self.view.live_nodes().any(|(other, _)| other.name != node && holding.is_reported_on(other.name)),
+        }
     }
 }
 

@@ -1,8 +1,7 @@
 //! The election under a profile, where an address prefers the nodes of its pods.
 
 use super::*;
-use crate::view::Port;
-use crate::view::Wait;
+use crate::view::{Port, Probing, Wait};
 
 const NODES: [&str; 3] = ["a", "b", "c"];
 
@@ -82,6 +81,20 @@ fn address_waits_for_its_pods_node_only_while_that_is_awaited() {
 
     assert!(!elect(&View { awaited: [("a".into(), Wait::IfDown)].into(), ..facts.view(FIRST) }).announces(ip(ADDRESS)));
     assert!(facts.announce(FIRST).announces(ip(ADDRESS)));
+}
+
+#[test]
+fn node_that_has_heard_no_owner_waits_only_if_the_service_names_no_other() {
+    let mut facts = single_pod();
+    facts.members.get_mut("a").unwrap().liveness = Liveness::Dead;
+    let owner = |facts: &Facts| {
+        let view = View { awaited: [("a".into(), Wait::Running)].into(), ..facts.view(FIRST) };
+        elect(&view).addresses[&ip(ADDRESS)].owner.as_ref().map(NodeName::to_string)
+    };
+    assert_eq!(owner(&facts).as_deref(), Some("a"));
+
+    facts.services[0].probing.owners = [Probing::ticket(ip(ADDRESS), "c")].into();
+    assert_eq!(owner(&facts).as_deref(), Some(FIRST));
 }
 
 #[test]
