@@ -639,4 +639,14 @@ mod long {
             "commit:20012+power-cut:2@0 reboot:0+5s-shutdown:1@1670",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn host_network_pod_is_back_before_its_node_counts_as_booted() {
+        replay(
+            5_701_144,
+            "nodes:3 servers:1 production lan-cluster:1 lan-cluster:1 host-network,lan-local:1",
+            "cordon:1 reboot:2+power-cut:0@3401",
+        );
+    }
 }

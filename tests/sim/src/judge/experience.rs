@@ -52,7 +52,7 @@ impl Experience {
             || awaits_kubelet(cluster, service)
             || has_missed_replacement(world, service)
             || awaits_control_plane(world, service, trouble)
-            || awaits_speaker(cluster, service)
+            || awaits_boot(cluster, service)
         {
             self.lost_by_chance += TICK.mul_f64(share);
         }
@@ -109,13 +109,12 @@ fn awaits_control_plane(world: &World, service: &Service, trouble: &Trouble) -> 
     !has_serving_pod(cluster, service) || !serving.all(|endpoint| works(cluster, service, endpoint))
 }
 
-/// An address waits for the speaker of its pod's node. After a quick boot, a `hostNetwork` pod can be faster.
-pub(super) fn awaits_speaker(cluster: &Cluster, service: &Service) -> bool {
-    if service.is_routed || !has_serving_pod(cluster, service) || !cluster.entry_nodes(service).is_empty() {
-        return false;
-    }
+/// An address waits until the node of its pod has a speaker and counts as booted. A `hostNetwork` pod can be faster.
+pub(super) fn awaits_boot(cluster: &Cluster, service: &Service) -> bool {
+    let entry_nodes = cluster.entry_nodes(service);
+    let is_awaited =
+        |node: NodeId| cluster.nodes[node].booted_at >= Some(cluster.step_began) && !entry_nodes.contains(&node);
 
-    let has_booted = |node: NodeId| cluster.nodes[node].booted_at >= Some(cluster.step_began);
-    let mut listed = cluster.api.endpoints(service.workload).iter();
-    listed.all(|pod| node::with_address(pod.address).is_some_and(has_booted))
+    let mut ready = cluster.api.endpoints(service.workload).iter().filter(|pod| pod.is_ready()).peekable();
+    ready.peek().is_some() && ready.all(|pod| node::with_address(pod.address).is_some_and(is_awaited))
 }

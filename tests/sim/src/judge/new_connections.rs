@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use steps::limits::{self, ABANDONED, CATCH_UP, FAILOVER, RECONNECT};
 use steps::{Fault, Operation};
 
-use super::experience::awaits_speaker;
+use super::experience::awaits_boot;
 use super::{Check, Events, Finding, ScheduledFault};
 use crate::layout::Profile;
 use crate::model::api::Reach;
@@ -226,7 +226,9 @@ impl Allowance {
                 let returns_at = fault.until.max(server_returns_at(cluster, events).unwrap_or(fault.until));
                 (fault.from + router::HOLD_TIME + FAILOVER).min(returns_at + RECONNECT)
             }
-            kind if kind.is_death() && awaits_speaker(cluster, service) => fault.from + OWNER_WAIT + FAILOVER,
+            kind if kind.is_death() && self.entry_nodes.is_empty() && awaits_boot(cluster, service) => {
+                fault.from + OWNER_WAIT + FAILOVER
+            }
             Fault::Hang(_) if layout.size.nodes == 2 && replaces_speakers => {
                 fault.from + FAILOVER_DURING_JOIN + HANG_PROOF
             }
