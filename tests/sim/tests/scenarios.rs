@@ -649,4 +649,14 @@ mod long {
             "cordon:1 reboot:2+power-cut:0@3401",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn two_nodes_boot_before_kubernetes_has_noticed_the_death_of_one() {
+        replay(
+            5_805_811,
+            "nodes:6 servers:3 production routed-cluster:1 routed-cluster:1",
+            "reboot:0+5s-shutdown:1@2441",
+        );
+    }
 }

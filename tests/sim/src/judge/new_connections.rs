@@ -21,7 +21,7 @@ const FAILOVER_DURING_JOIN: Duration = Duration::from_secs(3);
 /// A speaker waits this long for a kubelet's response before it counts the node as hung.
 const HANG_PROOF: Duration = Duration::from_secs(1);
 /// A speaker reads the records of the other members within this time, and also notices a death within it.
-const JOIN: Duration = Duration::from_millis(500);
+pub(super) const JOIN: Duration = Duration::from_millis(500);
 /// A layer-2 address waits this long for a silent node that has all of its pods.
 const OWNER_WAIT: Duration = Duration::from_secs(15);
 /// The longest backoff of a BGP session.

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 use steps::limits::FAILOVER;
 use steps::{Fault, Operation, SHUTDOWN_LENGTH};
 
-use super::{Check, Events, Experience, Finding};
+use super::new_connections::JOIN;
+use super::{Check, Events, Experience, Finding, ScheduledFault};
 use crate::layout::Profile;
 use crate::model::Cluster;
 use crate::model::clients::{Connection, GIVE_UP, State};
@@ -96,16 +97,26 @@ pub(super) fn check(
 /// differs from that of the other nodes, until gossip has a result.
 fn may_have_wrong_ring(events: &Events, cluster: &Cluster, at: Instant) -> bool {
     let Some(fault) = events.fault else { return false };
-    let forwards_until = if matches!(fault.injection.fault, Fault::Hang(_)) {
-        fault.until
-    } else if matches!(fault.injection.fault, Fault::Shutdown(_)) {
-        fault.until.min(fault.from + SHUTDOWN_LENGTH)
-    } else {
-        return false;
-    };
+    let mut others = cluster.nodes.iter().enumerate().filter(|(id, _)| Some(*id) != fault.victim);
+    let has_booted =
+        others.any(|(_, node)| node.booted_at.is_some_and(|boot| (cluster.step_began..=at).contains(&boot)));
+    has_booted && forwards_without_speaker(cluster, fault, at)
+}
 
-    let mut boots = cluster.nodes.iter().filter_map(|node| node.booted_at);
-    (fault.from..=forwards_until).contains(&at) && boots.any(|boot| (cluster.step_began..=at).contains(&boot))
+/// Whether the fault's node hangs, shuts down, or has booted and has yet to get a speaker.
+fn forwards_without_speaker(cluster: &Cluster, fault: ScheduledFault, at: Instant) -> bool {
+    let kind = fault.injection.fault;
+    if at < fault.from {
+        return false;
+    }
+    if at <= fault.until {
+        let is_shutting_down = matches!(kind, Fault::Shutdown(_)) && at <= fault.from + SHUTDOWN_LENGTH;
+        return is_shutting_down || matches!(kind, Fault::Hang(_));
+    }
+
+    let speakers = cluster.pods_of(Workload::Speaker).filter(|pod| Some(pod.node) == fault.victim);
+    let mut starts = speakers.filter_map(|pod| Some(pod.container.as_ref()?.starts_at));
+    kind.ends_with_boot() && starts.any(|start| at <= start + JOIN)
 }
 
 /// Whether the connection needs no relay to survive the step: its layer-2 address is on the node of its only pod, and
