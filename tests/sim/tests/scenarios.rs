@@ -659,4 +659,10 @@ mod long {
             "reboot:0+5s-shutdown:1@2441",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn hold_down_ends_just_after_another_speaker_has_joined() {
+        replay(5_807_579, "nodes:3 servers:3 lan-cluster:1", "+long-hang:2@11999 roll-speakers");
+    }
 }

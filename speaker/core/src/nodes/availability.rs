@@ -53,7 +53,7 @@ impl AvailabilityTracker {
     /// Adds the causes that come from membership to `view.members`. A member that is draining stays `Draining`.
     pub fn apply_hold_downs(&mut self, view: &mut View, membership: Option<&MembershipSnapshot>, now: Instant) {
         let members = membership.iter().flat_map(|snapshot| &snapshot.members);
-        self.returns.handle_members(members.map(|(name, member)| (name.clone(), member.incarnation)).collect());
+        self.returns.handle_members(members.map(|(name, member)| (name.clone(), member.incarnation)).collect(), now);
 
         let remote = membership.iter().flat_map(|it| &it.members).map(|(name, it)| (name, &it.holding, &it.facts));
         let local = membership.map(|it| (&view.node, &it.holding, &it.own));

@@ -13,6 +13,9 @@ use crate::view::{HoldDownScope, NodeName, Return};
 /// The time between two batches. It is long enough for one handover to finish before the next begins.
 const BATCH_INTERVAL: Duration = Duration::from_millis(250);
 
+/// A starting speaker joins the members before its first election, and misses a hold-down that ends in between.
+const START_TIME: Duration = Duration::from_secs(1);
+
 /// Tracks the nodes that are in a hold-down or have just ended one.
 #[derive(Debug, Default)]
 pub(super) struct Returns {
@@ -20,15 +23,17 @@ pub(super) struct Returns {
     /// The end of each node's hold-down, and the addresses that it may take by now.
     returning: BTreeMap<NodeName, (Instant, Return)>,
     incarnations: BTreeMap<NodeName, Incarnation>,
+    /// When the newest member has had its first election.
+    member_starts_until: Option<Instant>,
 }
 
 impl Returns {
     /// Takes the incarnations of the other members. A new one ends all returns: a speaker that has just started knows of
     /// none, and would stop answering for addresses that the returning node has yet to take.
-    pub(super) fn handle_members(&mut self, incarnations: BTreeMap<NodeName, Incarnation>) {
+    pub(super) fn handle_members(&mut self, incarnations: BTreeMap<NodeName, Incarnation>, now: Instant) {
         let is_new = |(node, incarnation)| self.incarnations.get(node) != Some(incarnation);
         if incarnations.iter().any(is_new) {
-            self.returning.clear();
+            self.member_starts_until = Some(now + START_TIME);
         }
         self.incarnations = incarnations;
     }
@@ -37,6 +42,10 @@ impl Returns {
     pub(super) fn handle_holding(&mut self, holding: BTreeMap<NodeName, HoldDownScope>, now: Instant) {
         let ended = std::mem::take(&mut self.holding).into_iter().filter(|(node, _)| !holding.contains_key(node));
         self.returning.extend(ended.map(|(node, scope)| (node, (now, Return { released: 0, scope }))));
+        if self.member_starts_until.is_some_and(|until| now < until) {
+            self.returning.clear();
+        }
+
         self.returning.retain(|node, (since, Return { released, .. })| {
             let intervals = now.saturating_duration_since(*since).as_millis() / BATCH_INTERVAL.as_millis();
             *released = u32::try_from(intervals).unwrap_or(Return::BATCHES).saturating_add(1);

@@ -38,18 +38,37 @@ fn a_node_that_holds_down_again_takes_nothing() {
     assert_eq!((returns.allowed(), returns.poll_timeout()), (BTreeMap::new(), None));
 }
 
+/// The other members, of which `b` has this incarnation.
+fn members(incarnation: u64) -> BTreeMap<NodeName, Incarnation> {
+    BTreeMap::from([("a".into(), Incarnation(1)), ("b".into(), Incarnation(incarnation))])
+}
+
 #[test]
 fn new_speaker_on_another_node_ends_the_return() {
     let (mut returns, start) = (Returns::default(), epoch());
-    let members = |incarnation| BTreeMap::from([("a".into(), Incarnation(1)), ("b".into(), Incarnation(incarnation))]);
-    returns.handle_members(members(1));
+    returns.handle_members(members(1), start);
     returns.handle_holding(all(["a"]), start);
-    returns.handle_holding(all([]), start);
 
-    returns.handle_members(members(1));
+    let end = start + Duration::from_secs(10);
+    returns.handle_members(members(1), end);
+    returns.handle_holding(all([]), end);
     assert_eq!(returns.allowed().len(), 1);
-    returns.handle_members(members(2));
+
+    returns.handle_members(members(2), end);
+    returns.handle_holding(all([]), end);
     assert_eq!((returns.allowed(), returns.poll_timeout()), (BTreeMap::new(), None));
+}
+
+#[test]
+fn hold_down_that_ends_while_a_speaker_starts_has_no_batches() {
+    let (mut returns, start) = (Returns::default(), epoch());
+    returns.handle_members(members(1), start);
+    returns.handle_holding(all(["a"]), start);
+
+    let joined = start + Duration::from_secs(10);
+    returns.handle_members(members(2), joined);
+    returns.handle_holding(all([]), joined + START_TIME / 2);
+    assert_eq!(returns.allowed(), BTreeMap::new());
 }
 
 #[test]
