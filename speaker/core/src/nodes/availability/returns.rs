@@ -23,7 +23,7 @@ pub(super) struct Returns {
     /// The end of each node's hold-down, and the addresses that it may take by now.
     returning: BTreeMap<NodeName, (Instant, Return)>,
     incarnations: BTreeMap<NodeName, Incarnation>,
-    /// When the newest member has had its first election.
+    /// Until this time, the newest member may not have had its first election.
     member_starts_until: Option<Instant>,
 }
 
@@ -32,7 +32,8 @@ impl Returns {
     /// none, and would stop answering for addresses that the returning node has yet to take.
     pub(super) fn handle_members(&mut self, incarnations: BTreeMap<NodeName, Incarnation>, now: Instant) {
         let is_new = |(node, incarnation)| self.incarnations.get(node) != Some(incarnation);
-        if incarnations.iter().any(is_new) {
+        // The first members that this speaker sees are not new to each other.
+        if !self.incarnations.is_empty() && incarnations.iter().any(is_new) {
             self.member_starts_until = Some(now + START_TIME);
         }
         self.incarnations = incarnations;
