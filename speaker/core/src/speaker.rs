@@ -80,7 +80,7 @@ impl Speaker {
             health: HealthMonitor::new(setup.pod, setup.has_predecessor, now),
             announcer: Announcer::new(setup.node, now),
             failures: NodeFailures::default(),
-            routing: Routing::default(),
+            routing: Routing::new(setup.has_predecessor),
             rules: RuleKeeper::new(setup.node_rules),
             self_test: SelfTest::new(setup.seed),
             resets: Resets::default(),

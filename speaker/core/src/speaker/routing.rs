@@ -35,21 +35,20 @@ pub(super) struct Routing {
     selection: Selection,
 }
 
-impl Default for Routing {
-    fn default() -> Self {
+impl Routing {
+    /// A speaker with a predecessor runs on a node that has not just booted.
+    pub(super) fn new(has_predecessor: bool) -> Self {
         Self {
             med: MedState::Learning(MedCounter::default()),
             has_session: false,
             has_selected: false,
-            has_been_fit: false,
+            has_been_fit: has_predecessor,
             drain: Drain::default(),
             catch_up: CatchUp::default(),
             selection: Selection::default(),
         }
     }
-}
 
-impl Routing {
     /// Returns `None` while an input is missing, because the sessions would take incomplete routes for a withdrawal.
     pub(super) fn select(&mut self, known: &Knowledge, now: Instant) -> Option<PeerRoutes> {
         let observed = known.observed.as_ref().filter(|observed| observed.is_configured)?;
