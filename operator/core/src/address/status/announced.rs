@@ -433,14 +433,18 @@ pub fn announced_condition(
     let reported: Vec<_> = reported.collect::<Option<_>>()?;
     let (mut first_withheld, mut is_handover, mut parts) = (None, false, Vec::new());
     for (address, outcomes) in &reported {
-        parts.extend(outcomes.describe(*address, first_withheld.or(outcomes.failure())));
-        let (mut failure, mut void) = (outcomes.failure(), None);
+        let mut failure = outcomes.failure();
+        let void = failure.and_then(|_| announcements.describe_void(*address));
         let unserved = announcements.unserved(service, *address);
-        // An address that waits for the node of its pods has no owner either, but no handover will end that.
-        let is_unserved = failure.is_some() && unserved.is_some();
-        if failure.is_some() {
-            void = announcements.describe_void(*address);
-        } else if let Some((reason, message)) = unserved {
+
+        // An address that waits for the node of its pods has no owner, as in a handover. The pods are the cause then.
+        let awaits_pods = failure.is_some() && outcomes.is_handover() && unserved.is_some();
+        if !awaits_pods {
+            parts.extend(outcomes.describe(*address, first_withheld.or(failure)));
+        }
+        if (failure.is_none() || awaits_pods)
+            && let Some((reason, message)) = unserved
+        {
             let fix = AnnouncementReason::parse(reason).and_then(AnnouncementReason::fix);
             let fix = fix.map(|fix| format!(": {fix}")).unwrap_or_default();
             let cause = cause(reason, message, first_withheld.or(Some(reason)));
@@ -448,7 +452,7 @@ pub fn announced_condition(
             failure = Some(reason);
         }
         first_withheld = first_withheld.or(failure);
-        is_handover |= outcomes.is_handover() && void.is_none() && !is_unserved;
+        is_handover |= outcomes.is_handover() && void.is_none() && !awaits_pods;
         parts.extend(void);
     }
     // Warnings come last, so that they do not change the beginning of the message.

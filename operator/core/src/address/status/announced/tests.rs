@@ -262,9 +262,9 @@ fn wait_for_the_node_of_the_only_pod_is_no_handover() {
     )];
     let waiting = SpeakerStatus { unserved, ..witness.clone() };
     let all = cluster(&[&waiting, &witness, &terms(&[], &[])], &[]);
-    for (name, is_handover) in [("web", true), ("gone", false)] {
+    for (name, reason, is_handover) in [("web", "NotYetAnnounced", true), ("gone", "EndpointsDown", false)] {
         let found = super::announced_condition(&all, &ServiceKey::new("default", name), &[address]).unwrap();
-        assert_eq!((found.announced, found.is_handover), (false, is_handover), "{name}");
+        assert_eq!((found.announced, &*found.reason, found.is_handover), (false, reason, is_handover), "{name}");
     }
 }
 
