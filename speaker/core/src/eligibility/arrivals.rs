@@ -161,8 +161,8 @@ impl Arrivals {
         self.new.values().flat_map(BTreeMap::values).any(|arrival| !arrival.is_shared)
     }
 
-    /// [`Arrivals::nodes`] for the routes of the node `own`, for which other nodes arrive a little later. A node that takes an
-    /// address over then starts before the previous one stops, although the two do not hear each other.
+    /// [`Arrivals::nodes`] for the routes of the node `own`, for which other nodes arrive a little later. A node that
+    /// takes an address over then starts before the previous one stops, although the two do not hear each other.
     #[must_use]
     pub fn nodes_for_routes(&self, own: &NodeName) -> Arriving {
         let mut nodes = names(&self.new);

@@ -31,7 +31,7 @@ pub struct NodeHistory {
     pub(super) failed: BTreeSet<NodeName>,
     /// The nodes whose processes hang, or whose kubelets have yet to respond.
     pub(super) hung: BTreeSet<NodeName>,
-    /// The members that have left or were declared dead, and whose nodes are in one of these two sets.
+    /// The members that have left or were declared dead, and whose nodes are in `failed` or `hung`.
     pub(super) dead_members: BTreeSet<NodeName>,
     pub(super) affected_pods: AffectedPods,
 }

@@ -61,7 +61,7 @@ impl Backends {
         self.sockets(address, name, |slice| &slice.pods)
     }
 
-    /// The same for the pods that do not serve.
+    /// The pods behind one port of an address that do not serve, each with its node.
     pub(crate) fn unready_pods(
         &self,
         address: IpAddr,
