@@ -665,4 +665,14 @@ mod long {
     fn hold_down_ends_just_after_another_speaker_has_joined() {
         replay(5_807_579, "nodes:3 servers:3 lan-cluster:1", "+long-hang:2@11999 roll-speakers");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn drained_server_recovers_first_from_a_freeze_and_shuts_down() {
+        replay(
+            5_902_093,
+            "nodes:3 servers:3 production api-server lan-cluster:3 lan-cluster-udp:1",
+            "+9s-hang:2@3303 reboot:1+frozen-api@858",
+        );
+    }
 }

@@ -249,6 +249,10 @@ impl Allowance {
             Fault::OtherAnnouncer(_) if !service.is_routed => fault.until + ABANDONED,
             Fault::RouterRestart if service.is_routed && cluster.router.has_flapped => fault.until + SESSION_RETRY,
             Fault::RouterRestart if service.is_routed => fault.until + RECONNECT,
+            // A drained node takes the API server's address if its server recovers first, and may stop just then.
+            Fault::FrozenApi if service.workload == Workload::ApiServer && events.stopped_node.is_some() => {
+                fault.until + FAILOVER
+            }
             Fault::OtherAnnouncer(_) | Fault::RouterRestart | Fault::SlowApi | Fault::FrozenApi => fault.from,
         }
     }
