@@ -1,7 +1,7 @@
 //! With preemption off: the election picks node `a`, but node `b` answers.
 
 use speaker_core::layer2::ownership::{OWNER_TIMEOUT, RESTART_GRACE};
-use speaker_core::view::Probing;
+use speaker_core::view::{KubeProxy, Probing};
 
 use super::*;
 
@@ -77,14 +77,22 @@ async fn node_preempts_only_if_it_started_with_the_others_and_is_soon_fit() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn node_that_was_drained_in_a_cold_start_does_not_preempt() {
+    let (world, address) = owned_by_member().await;
+    for draining in [true, false] {
+        assert_eq!(world.take_with(1, MemberRecord { draining, ..world.own_record() }, address).await, None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn node_preempts_only_once_after_a_cold_start() {
     let (world, address) = owned_by_member().await;
     assert_eq!(world.take_as(1, true, address).await, Some(Take::AtOnce));
     time::sleep(Duration::from_secs(5)).await;
-    assert_eq!(world.take_as(1, false, address).await, None);
+    assert_eq!(world.take_with(1, MemberRecord { draining: true, ..world.own_record() }, address).await, None);
     world.event(Output::HandedOver { address, to: Some(MEMBER) }).await;
     time::sleep(A_MOMENT).await;
-    assert_eq!(world.take_as(1, true, address).await, None);
+    assert_eq!(world.take_with(1, MemberRecord { draining: false, ..world.own_record() }, address).await, None);
 }
 
 #[tokio::test(start_paused = true)]
@@ -153,9 +161,18 @@ fn answer(plan: &Plan) -> &speaker_core::incremental::SharedMap<IpAddr, Take> {
 impl World {
     /// How this node takes the address if its speaker started at this Unix time. The member's started at 1.
     async fn take_as(&self, started: u64, is_fit: bool, address: IpAddr) -> Option<Take> {
+        let kube_proxy = if is_fit { KubeProxy::Healthy } else { KubeProxy::Unhealthy };
+        self.take_with(started, MemberRecord { kube_proxy, ..self.own_record() }, address).await
+    }
+
+    fn own_record(&self) -> MemberRecord {
+        MemberRecord::clone(&self.membership.borrow().snapshot().unwrap().own)
+    }
+
+    async fn take_with(&self, started: u64, own: MemberRecord, address: IpAddr) -> Option<Take> {
         let mut gossip = self.membership.borrow().snapshot().unwrap().clone();
         gossip.incarnation = Some(Incarnation(started));
-        Arc::make_mut(&mut gossip.own).draining = !is_fit;
+        gossip.own = Arc::new(own);
         self.membership.send_replace(MembershipState::Running(Arc::new(gossip)));
         time::sleep(A_MOMENT).await;
         answer(&self.plans.borrow()).get(&address).copied()
