@@ -675,4 +675,10 @@ mod long {
             "+9s-hang:2@3303 reboot:1+frozen-api@858",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_that_reboots_during_the_cold_start_takes_its_share() {
+        replay(942_309, "nodes:4 servers:0 recommended lan-cluster:1 lan-cluster:3", "reboot:3 drain:1");
+    }
 }
