@@ -681,4 +681,14 @@ mod long {
     fn node_that_reboots_during_the_cold_start_takes_its_share() {
         replay(942_309, "nodes:4 servers:0 recommended lan-cluster:1 lan-cluster:3", "reboot:3 drain:1");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn one_of_two_nodes_boots_while_the_other_speaker_hands_over() {
+        replay(
+            6_300_716,
+            "nodes:2 servers:1 production fast-routes routed-cluster:2",
+            "commit:55538+8s-power-cut:0@3852",
+        );
+    }
 }

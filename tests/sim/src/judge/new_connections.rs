@@ -100,13 +100,17 @@ impl Allowance {
         Some(Finding::new(Check::NewConnections, format!("{:.0} % of those to {} fail", 100.0 * failing, service.name)))
     }
 
-    /// A node that boots while another is dead must first learn of that death.
+    /// A node that boots while another is dead must first learn of that death. On two nodes, it can also miss the other
+    /// node's speaker while that is being replaced.
     fn follow_entry_nodes(&mut self, cluster: &Cluster, service: &Service, events: &Events) {
         let earlier = std::mem::replace(&mut self.entry_nodes, cluster.entry_nodes(service));
         let has_joined =
             |node: &NodeId| !earlier.contains(node) && cluster.nodes[*node].booted_at >= Some(cluster.step_began);
         let victim = events.fault.and_then(|fault| fault.victim);
-        if victim.is_some_and(|node| !cluster.nodes[node].is_up()) && self.entry_nodes.iter().any(has_joined) {
+        let has_dead_node = victim.is_some_and(|node| !cluster.nodes[node].is_up());
+        let may_miss_speaker =
+            cluster.layout.size.nodes == 2 && events.operation.is_some_and(Operation::replaces_speakers);
+        if (has_dead_node || may_miss_speaker) && self.entry_nodes.iter().any(has_joined) {
             self.allow_until(cluster.now + FAILOVER);
         }
     }
