@@ -691,4 +691,10 @@ mod long {
             "commit:55538+8s-power-cut:0@3852",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_that_has_missed_a_new_node_relays_around_the_whole_ring() {
+        replay(6_300_779, "nodes:5 servers:1 production fast-routes routed-cluster:1", "new-node:1+6s-hang:3@783");
+    }
 }

@@ -19,6 +19,8 @@ pub(super) struct Network<'a> {
     pub(super) family: Family,
     /// Whether this node's own copies are lost here.
     is_blocked: bool,
+    /// Whether this node was away a moment ago, and may not have heard of every neighbor yet.
+    is_in_hold_down: bool,
     neighbors: BTreeMap<&'a NodeName, Neighbor>,
     /// The neighbors with another role than [`Role::Ring`]; usually none.
     outside_ring: Vec<&'a NodeName>,
@@ -69,7 +71,8 @@ impl<'a> Network<'a> {
                 outside_ring.push(*node);
             }
         }
-        Self { link, family, is_blocked: fault == Some(Fault::Blocked), neighbors, outside_ring }
+        let is_blocked = fault == Some(Fault::Blocked);
+        Self { link, family, is_blocked, is_in_hold_down: host.is_in_hold_down, neighbors, outside_ring }
     }
 
     pub(super) fn id(&self) -> NetworkId {
@@ -84,7 +87,8 @@ impl<'a> Network<'a> {
     /// The hops that take a segment once around the ring. The ring of another node may include a neighbor that this
     /// node leaves out, because speakers see a node go and return at different times.
     pub(super) fn round_trip(&self) -> usize {
-        self.ring_size() + usize::from(!self.outside_ring.is_empty() && self.ring_size() > 2)
+        let may_miss_neighbor = self.is_in_hold_down || (!self.outside_ring.is_empty() && self.ring_size() > 2);
+        self.ring_size() + usize::from(may_miss_neighbor)
     }
 
     /// The next neighbor by name, so that each node is the partner of one other.
