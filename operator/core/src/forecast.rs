@@ -90,7 +90,9 @@ impl Forecast {
 
 fn costs(cluster: &Cluster, service: &Service, event: Event) -> Vec<Cost> {
     let mut by_loss = BTreeMap::<Loss, Vec<String>>::new();
-    for node in service.nodes() {
+    let mut nodes = service.nodes();
+    nodes.extend(cluster.schedulable.iter().chain(&cluster.drained).map(String::as_str));
+    for node in nodes {
         let case = Case { cluster, service, node };
         let losses = match event {
             Event::Drain => [case.eviction(), case.planned_move()],
@@ -163,7 +165,7 @@ impl Case<'_> {
     /// The loss in a death through the traffic that enters the node.
     fn failover(&self) -> Option<Loss> {
         if !self.service.enters(self.node) {
-            return None;
+            return self.outbidding();
         }
 
         let loss = if self.is_only_announcer() {
@@ -175,6 +177,13 @@ impl Case<'_> {
         };
         let breaks_connections = self.forwards_to_other_nodes() || (self.causes_rehash() && !self.is_relayed());
         Some(Loss { breaks_connections, ..loss })
+    }
+
+    /// With `fastFailover.routes`, any death lowers the MED of every route. The first node to send it gets all traffic.
+    fn outbidding(&self) -> Option<Loss> {
+        let moves_traffic = self.cluster.outbids && self.service.routing.len() > 1;
+        let loss = Loss { breaks_connections: true, ..Loss::lasting(0, Cause::RoutesChange) };
+        (moves_traffic && !self.is_relayed() && self.has_all_pods().is_none()).then_some(loss)
     }
 
     /// If the node has the last route, any other must come from a drained node. That one first has to notice the death.

@@ -697,4 +697,14 @@ mod long {
     fn node_that_has_missed_a_new_node_relays_around_the_whole_ring() {
         replay(6_300_779, "nodes:5 servers:1 production fast-routes routed-cluster:1", "new-node:1+6s-hang:3@783");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn forecast_names_the_outbidding_after_the_death_of_a_node_without_routes() {
+        replay(
+            961_912,
+            "nodes:3 servers:3 recommended fast-routes routed-cluster:1 routed-cluster:1 routed-cluster:2",
+            "cordon:1+router-restart@8164 +12s-unplug:1@10817",
+        );
+    }
 }

@@ -52,6 +52,8 @@ pub enum Until {
 /// Why a Service depends on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Cause {
+    /// The other nodes outbid the node's routes one by one, which moves traffic between them.
+    RoutesChange,
     /// The node has a pod, which a protection avoids.
     PodAvoided,
     /// The node announces an address.
@@ -73,6 +75,7 @@ pub enum Cause {
 impl Cause {
     const fn describe(self) -> &'static str {
         match self {
+            Self::RoutesChange => "fastFailover.routes moves its traffic between the other nodes",
             Self::PodAvoided => "one of its pods is there",
             Self::TrafficEnters => "its traffic enters there",
             Self::NoPreStop => "its pod there has no preStop hook",

@@ -89,6 +89,19 @@ fn drained_node_outbids_no_dead_one() {
 }
 
 #[test]
+fn death_of_a_node_without_the_route_breaks_connections_only_by_outbidding_without_the_relay() {
+    let service = Service { owners: nodes(""), routing: nodes("ac"), ..with_pods_on("c") };
+    let cause = |outbids, keeps_connections| {
+        let cluster = Cluster { outbids, keeps_connections, ..workers() };
+        Forecast::new(&cluster, &service).loss(Event::Death, "b").map(|loss| (loss.cause, loss.breaks_connections))
+    };
+
+    assert_eq!(cause(true, false), Some((Cause::RoutesChange, true)));
+    assert_eq!(cause(true, true), None);
+    assert_eq!(cause(false, false), None);
+}
+
+#[test]
 fn local_is_not_advised_if_the_service_would_lose_its_address() {
     let advises_local =
         |service: &Service| Forecast::new(&workers(), service).advice(&workers(), service).contains(&Advice::Local);
