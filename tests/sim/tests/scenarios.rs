@@ -707,4 +707,10 @@ mod long {
             "cordon:1+router-restart@8164 +12s-unplug:1@10817",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn hang_is_found_in_time_while_a_booted_node_joins() {
+        replay(982_841, "nodes:3 servers:1 production lan-cluster:2", "drain:2 reboot:2+hang:0@10556");
+    }
 }

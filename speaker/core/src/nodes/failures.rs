@@ -177,8 +177,15 @@ impl NodeFailures {
 
     /// Takes the result of a check.
     pub fn handle_check(&mut self, check: &KubeletCheck, answer: KubeletAnswer, now: Instant) {
-        let Some(suspect) = self.suspects.get_mut(&check.node) else { return };
-        suspect.is_hung = check.asks_process && answer == KubeletAnswer::Kernel;
+        let is_hung = check.asks_process && answer == KubeletAnswer::Kernel;
+        let Some(suspect) = self.suspects.get_mut(&check.node) else {
+            // The proof of a hang counts even if the node's speaker has seemed to be back since the check began.
+            if is_hung {
+                self.hung_until.insert(check.node.clone(), now + HANG_RECOVERY_TIME);
+            }
+            return;
+        };
+        suspect.is_hung = is_hung;
 
         let is_connected = answer != KubeletAnswer::None;
         if is_connected && suspect.failures > 1 {
