@@ -713,4 +713,14 @@ mod long {
     fn hang_is_found_in_time_while_a_booted_node_joins() {
         replay(982_841, "nodes:3 servers:1 production lan-cluster:2", "drain:2 reboot:2+hang:0@10556");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn pod_that_has_survived_a_take_out_gets_the_grace_period_again() {
+        replay(
+            1_020_712,
+            "nodes:2 servers:1 production lan-cluster:2",
+            "+flush:0@7347 +flush:1@7835 commit:10550+6s-firewall:1@11846",
+        );
+    }
 }

@@ -90,24 +90,24 @@ pub(super) struct SuspectFinder {
 }
 
 impl SuspectFinder {
-    /// Returns whether there is a new suspicion.
+    /// Returns whether a round is needed: to examine a new suspicion, or to clear the suspects of a node that is back.
     pub(super) fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) -> bool {
         let is_taken_out = view.taken_out.contains_key(&view.node);
-        let mut has_new_suspicion = is_taken_out && !self.suspects.is_own_node_taken_out;
+        let mut needs_round = is_taken_out && !self.suspects.is_own_node_taken_out;
         self.suspects.is_own_node_taken_out = is_taken_out;
 
-        self.update_outages(failed, now);
+        let has_returned_node = self.update_outages(failed, now);
         if self.outages.is_empty() {
             self.tracker = Tracker::default();
             self.affected.clear();
             self.suspects.pods.clear();
-            return has_new_suspicion;
+            return needs_round;
         }
 
         for address in self.tracker.changes(view, self.outages.clone()).addresses {
-            has_new_suspicion |= self.update_address(view, address);
+            needs_round |= self.update_address(view, address);
         }
-        has_new_suspicion
+        needs_round || (has_returned_node && self.suspects.pods.values().any(|pods| !pods.is_empty()))
     }
 
     pub(super) fn handle_inherited(&mut self, affected: AffectedPods, now: Instant) {
@@ -153,7 +153,8 @@ impl SuspectFinder {
         self.outages.get(node).is_some_and(|outage| matches!(outage.phase, Phase::Dead | Phase::TakenOut))
     }
 
-    fn update_outages(&mut self, failed: &FailedNodes, now: Instant) {
+    /// Returns whether a node has come back.
+    fn update_outages(&mut self, failed: &FailedNodes, now: Instant) -> bool {
         for (node, failure) in failed {
             let phase = match failure {
                 Failure::Dead => Phase::Dead,
@@ -165,14 +166,17 @@ impl SuspectFinder {
             }
         }
 
+        let mut has_returned_node = false;
         for (node, outage) in &mut self.outages {
             outage.grace_until.take_if(|until| *until <= now);
             let is_back = !matches!(failed.get(node), Some(Failure::Dead | Failure::TakenOut));
             if is_back && outage.remembered_until().is_none() {
                 outage.phase = Phase::Over { remembered_until: now + AFTERMATH };
+                has_returned_node = true;
             }
         }
         self.outages.retain(|_, outage| outage.remembered_until().is_none_or(|until| now < until));
+        has_returned_node
     }
 
     /// Returns whether there is a new suspicion.
