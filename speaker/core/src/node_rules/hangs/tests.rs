@@ -141,6 +141,17 @@ fn pod_that_has_answered_after_its_outage_is_no_suspect_any_more() {
 }
 
 #[test]
+fn pod_without_connections_is_forgotten_when_its_node_returns() {
+    let mut world = World::new(&[2, 3]);
+    world.conntrack.clear();
+    world.fail(Failure::Dead).run(60);
+    assert!(world.hangs.affected_pods().values().any(|pods| pods.contains_key(&pod(3).ip())));
+
+    world.recover().run(1);
+    assert!(world.hangs.affected_pods().values().all(BTreeMap::is_empty));
+}
+
+#[test]
 fn pod_must_ignore_four_syns_in_a_row() {
     let mut world = World::new(&[2, 3]);
     assert_eq!(world.fail(Failure::Dead).run(11), []);
