@@ -41,6 +41,7 @@ impl Facts<'_> {
         let operators = &workloads.operator_nodes;
         Cluster {
             schedulable: if knows_nodes { names(|node| takes_pods(node)) } else { self.live_speakers() },
+            speakers: self.live_speakers(),
             drained: self.drained_speakers(),
             servers: names(|node| node["metadata"]["labels"][label::CONTROL_PLANE].is_string()),
             node_with_all_operators: operators

@@ -91,7 +91,7 @@ impl Forecast {
 fn costs(cluster: &Cluster, service: &Service, event: Event) -> Vec<Cost> {
     let mut by_loss = BTreeMap::<Loss, Vec<String>>::new();
     let mut nodes = service.nodes();
-    nodes.extend(cluster.schedulable.iter().chain(&cluster.drained).map(String::as_str));
+    nodes.extend(cluster.speakers.iter().map(String::as_str));
     for node in nodes {
         let case = Case { cluster, service, node };
         let losses = match event {
@@ -179,9 +179,10 @@ impl Case<'_> {
         Some(Loss { breaks_connections, ..loss })
     }
 
-    /// With `fastFailover.routes`, any death lowers the MED of every route. The first node to send it gets all traffic.
+    /// With `fastFailover.routes`, any speaker's death lowers every MED. The first node to send it gets all traffic.
     fn outbidding(&self) -> Option<Loss> {
-        let moves_traffic = self.cluster.outbids && self.service.routing.len() > 1;
+        let is_outbid = self.cluster.outbids && self.cluster.speakers.contains(self.node);
+        let moves_traffic = is_outbid && self.service.routing.len() > 1;
         let loss = Loss { breaks_connections: true, ..Loss::lasting(0, Cause::RoutesChange) };
         (moves_traffic && !self.is_relayed() && self.has_all_pods().is_none()).then_some(loss)
     }

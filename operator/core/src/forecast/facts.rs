@@ -19,6 +19,8 @@ pub(super) const DEFAULT_TOLERATION: u64 = 300;
 pub struct Cluster {
     /// The nodes that take new pods.
     pub schedulable: BTreeSet<String>,
+    /// The nodes with a live speaker.
+    pub speakers: BTreeSet<String>,
     /// The nodes whose speakers drain.
     pub drained: BTreeSet<String>,
     /// The nodes that run the control plane.

@@ -9,7 +9,7 @@ fn nodes(letters: &str) -> BTreeSet<String> {
 }
 
 fn workers() -> Cluster {
-    Cluster { schedulable: nodes("abc"), ..Cluster::default() }
+    Cluster { schedulable: nodes("abc"), speakers: nodes("abc"), ..Cluster::default() }
 }
 
 /// A Service whose layer-2 address is on node `a`.
@@ -99,6 +99,16 @@ fn death_of_a_node_without_the_route_breaks_connections_only_by_outbidding_witho
     assert_eq!(cause(true, false), Some((Cause::RoutesChange, true)));
     assert_eq!(cause(true, true), None);
     assert_eq!(cause(false, false), None);
+}
+
+#[test]
+fn outbidding_follows_the_speakers_and_not_the_schedulable_nodes() {
+    let service = Service { owners: nodes(""), routing: nodes("ac"), ..with_pods_on("c") };
+    let cluster = Cluster { outbids: true, speakers: nodes("acd"), ..workers() };
+    let forecast = Forecast::new(&cluster, &service);
+
+    assert_eq!(forecast.loss(Event::Death, "d").map(|loss| loss.cause), Some(Cause::RoutesChange));
+    assert_eq!(forecast.loss(Event::Death, "b"), None);
 }
 
 #[test]

@@ -129,6 +129,7 @@ fn cluster_facts(cluster: &Cluster) -> forecast::Cluster {
     let mut operators = names(cluster.pods_of(Workload::Operator).map(|pod| pod.node));
     forecast::Cluster {
         schedulable: names(cluster.api.nodes.iter().filter(|(_, node)| !node.is_cordoned).map(|(id, _)| *id)),
+        speakers: names(cluster.api.nodes.keys().copied()),
         drained: names(cluster.api.nodes.iter().filter(|(_, node)| node.is_cordoned).map(|(id, _)| *id)),
         servers: names(0..layout.size.servers.into()),
         node_with_all_operators: if operators.len() == 1 { operators.pop_first() } else { None },
