@@ -42,7 +42,7 @@ pub struct Input<'a> {
     pub stale: &'a StaleSessions,
     /// How far this node has drained.
     pub phase: Phase,
-    /// Whether this speaker has a predecessor or has ever found its node fit. If not, the node has probably just booted.
+    /// Whether this speaker has a predecessor, or has found its node fit. If not, the node has probably just booted.
     pub has_been_fit: bool,
     /// Sets the MED if `fastFailover.routes` is on.
     pub med_counter: MedCounter,

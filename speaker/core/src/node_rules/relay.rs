@@ -191,7 +191,8 @@ fn skip_other_ports(table: &mut Table, family: Family, ports: &PortsByAddress) {
 /// A segment stays on the network where it arrived, so it passes each node's reverse path filter and firewall zones.
 fn relay_on(table: &mut Table, network: &Network<'_>) {
     let &Network { link, family, .. } = network;
-    // If the list has all nodes, a segment that none knows ends where it arrived, as it would without the relay.
+    // If the list has all nodes, a segment that none knows ends where it arrived, as it would without the relay. A
+    // spare hop takes it one node further.
     let hops = u8::try_from(network.round_trip()).unwrap_or(MAX_HOPS).min(MAX_HOPS);
     let so_far_valid = Match::HopLimitIn(family, LAST_HOP + 1..=LAST_HOP + MAX_HOPS);
     let one_hop_before = |last: u8| vec![Match::HopLimitIn(family, last + 1..=last + 1)];

@@ -85,7 +85,7 @@ impl<'a> Network<'a> {
     }
 
     /// The hops that take a segment once around the ring. The ring of another node may include a neighbor that this
-    /// node leaves out, because speakers see a node go and return at different times.
+    /// node leaves out or has not heard of, because speakers see a node come and go at different times.
     pub(super) fn round_trip(&self) -> usize {
         let may_miss_neighbor = self.is_in_hold_down || (!self.outside_ring.is_empty() && self.ring_size() > 2);
         self.ring_size() + usize::from(may_miss_neighbor)
