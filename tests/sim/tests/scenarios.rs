@@ -723,4 +723,14 @@ mod long {
             "+flush:0@7347 +flush:1@7835 commit:10550+6s-firewall:1@11846",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn server_reboots_beside_a_hung_one_in_only_one_of_the_runs() {
+        replay(
+            1_045_448,
+            "nodes:3 servers:3 recommended lan-cluster:3 lan-cluster:1 lan-cluster:1 lan-cluster-udp:2",
+            "cordon:2 drain:0 reboot:0+long-hang:1@1573",
+        );
+    }
 }

@@ -19,6 +19,11 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         return None;
     }
 
+    // If only the other run's drain waits, its server reboots after the fault, and etcd keeps its majority.
+    if protected.reboots_server && control.operation_time > protected.operation_time + CATCH_UP {
+        return None;
+    }
+
     // Without the guard, a mistake reaches one node after the other, and sooner where speakers notice a death.
     if events.profile == Profile::None && matches!(events.operation, Some(Operation::Mistake(_))) {
         return None;
