@@ -37,7 +37,7 @@ const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(240);
 
 fn rollout(lab: &Lab) -> Result<()> {
     let blocks = manual::blocks("docs/recipes/ingress.md", "", "yaml")?;
-    let [stack, release, _gateway, _mail] = blocks.map(|block| block.replace("192.0.2.", "192.168.33."));
+    let [stack, release, _gateway, _envoy_proxy, _mail] = blocks.map(|block| block.replace("192.0.2.", "192.168.33."));
     lab.import(&lab.site().tools.path("traefik.tar"))?;
     let platform = Platform::new(lab)?;
     let mut spec = serde_yaml::from_str::<Value>(&stack)?["stack"].take();
