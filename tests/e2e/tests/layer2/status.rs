@@ -35,13 +35,7 @@ fn power_cut(lab: &Lab) -> Result<()> {
     lab.node(node)?.power_off()?;
     let cut = Timestamp::now();
     until("everything to show the death", SOON, || {
-        // The lab's nodes are NotReady after 8 s. This stands in for the 50 s of a real cluster.
-        let metadata = json!({"name": node, "namespace": "kube-node-lease"});
-        let spec = json!({"renewTime": format!("{:.6}", Timestamp::now())});
-        lab.apply(
-            &json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec})
-                .to_string(),
-        )?;
+        keep_ready(lab, node)?;
         for (name, cause) in [("local", "declared it dead"), ("web", "EndpointsDown")] {
             let (status, reason, message) = platform.service_condition(SHOP, name, ANNOUNCED)?;
             let message = format!("{reason}: {message}");
@@ -52,8 +46,13 @@ fn power_cut(lab: &Lab) -> Result<()> {
     lab.log(format_args!("the conditions showed the death after {:#}", Timestamp::now() - cut));
     let dead = format!("{node}: the other speakers have declared it dead");
     platform.shows(&["status"], &[" Dead ", "2 waiting", "NodeDown"])?;
-    platform.shows(&["why", &format!("{SHOP}/local")], &["is not announced", &dead])?;
-    platform.shows(&["why", &format!("{SHOP}/web")], &["is not announced", "EndpointsDown", "on the dead node"])?;
+    for name in ["local", "web"] {
+        platform.shows(&["why", &format!("{SHOP}/{name}")], &["is not announced", &dead, "on the dead node"])?;
+    }
+    until("another node to announce the address that waited for its pod", DEFAULT_TIMEOUT, || {
+        keep_ready(lab, node)?;
+        platform.shows(&["why", &format!("{SHOP}/web")], &["is not announced", "EndpointsDown", "on the dead node"])
+    })?;
 
     lab.wait_node(node, false, DEFAULT_TIMEOUT)?;
     platform.wait_speaker(node, "Unknown")?;
@@ -63,6 +62,17 @@ fn power_cut(lab: &Lab) -> Result<()> {
     are_served()?;
     platform.wait_not_degraded()?;
     Ok(())
+}
+
+/// Renews a dead node's Lease. The lab's nodes are `NotReady` after 8 s, and those of a real cluster after 50 s.
+fn keep_ready(lab: &Lab, node: &str) -> Result<()> {
+    let lease = json!({
+        "apiVersion": "coordination.k8s.io/v1",
+        "kind": "Lease",
+        "metadata": {"name": node, "namespace": "kube-node-lease"},
+        "spec": {"renewTime": format!("{:.6}", Timestamp::now())},
+    });
+    lab.apply(&lease.to_string()).map(drop)
 }
 
 fn is_degraded_by(platform: &Platform<'_>, node: &str) -> Result<()> {
