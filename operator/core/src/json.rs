@@ -1,6 +1,10 @@
 //! Reads Kubernetes objects that are kept as JSON.
 
+mod shallow;
+
 use serde_json::Value;
+
+pub use shallow::Shallow;
 
 /// The items of a list; none for any other value.
 pub fn items(list: &Value) -> impl Iterator<Item = &Value> {

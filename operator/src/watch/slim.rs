@@ -8,24 +8,21 @@ use crds::LoadBalancerStack;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
 use kube::Resource;
 use kube::api::DynamicObject;
+use operator_core::json::Shallow;
 use operator_core::stack::status::leftovers;
-use serde::de::{DeserializeOwned, DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use std::borrow::Cow;
-use std::fmt;
 
-/// Deeper than any field of the kinds that are watched, and well below the parser's limit of 128.
-const MAX_DEPTH: usize = 64;
-
-/// An object after [`reduce_managed_fields`], and without the values below [`MAX_DEPTH`].
+/// A [`Shallow`] object after [`reduce_managed_fields`].
 #[derive(Clone, Debug, Serialize)]
 #[serde(transparent)]
 pub(crate) struct Slim<K = DynamicObject>(K);
 
 impl<'de, K: DeserializeOwned> Deserialize<'de> for Slim<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut object = AtDepth(0).deserialize(deserializer)?;
+        let Shallow(mut object) = Shallow::deserialize(deserializer)?;
         reduce_managed_fields(&mut object);
         serde_json::from_value(object).map(Self).map_err(D::Error::custom)
     }
@@ -39,57 +36,6 @@ pub(crate) fn reduce_managed_fields(object: &mut Value) {
         managers.retain(|manager| leftovers::manages_spec(manager) && ManagedFieldsEntry::deserialize(manager).is_ok());
     } else {
         metadata.remove("managedFields");
-    }
-}
-
-/// Reads a JSON value at this depth. The parser skips ignored values without recursion, however deep they are.
-#[derive(Clone, Copy)]
-struct AtDepth(usize);
-
-impl<'de> DeserializeSeed<'de> for AtDepth {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        if self.0 > MAX_DEPTH {
-            return IgnoredAny::deserialize(deserializer).map(|_| Value::Null);
-        }
-        deserializer.deserialize_any(self)
-    }
-}
-
-macro_rules! visit_scalars {
-    ($($method:ident: $type:ty),+) => {
-        $(fn $method<E: Error>(self, scalar: $type) -> Result<Value, E> { Ok(scalar.into()) })+
-    };
-}
-
-impl<'de> Visitor<'de> for AtDepth {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON value")
-    }
-
-    visit_scalars!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_f64: f64, visit_str: &str);
-
-    fn visit_unit<E: Error>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
-        let mut list = Vec::new();
-        while let Some(item) = access.next_element_seed(Self(self.0 + 1))? {
-            list.push(item);
-        }
-        Ok(Value::Array(list))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
-        let mut map = Map::new();
-        while let Some(key) = access.next_key()? {
-            map.insert(key, access.next_value_seed(Self(self.0 + 1))?);
-        }
-        Ok(Value::Object(map))
     }
 }
 
