@@ -130,9 +130,24 @@ impl Cluster {
         match self.runtime.block_on(request) {
             Ok(answer) => Ok(Some(answer)),
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
-            Err(error) => Err(anyhow!("cannot read {plural} from {}: {}", self.server, cause(&error))),
+            Err(error) => Err(anyhow!(ReadError {
+                message: format!("cannot read {plural} from {}: {}", self.server, cause(&error)),
+                is_forbidden: matches!(error, kube::Error::Api(status) if status.code == 403),
+            })),
         }
     }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+struct ReadError {
+    message: String,
+    is_forbidden: bool,
+}
+
+/// Whether a read has failed because the account lacks the right.
+pub(crate) fn is_forbidden(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<ReadError>().is_some_and(|error| error.is_forbidden)
 }
 
 /// The API server's message, or else the innermost error.

@@ -31,7 +31,7 @@ pub(crate) trait Source {
     fn services(&self) -> anyhow::Result<Vec<ServiceView>>;
     fn platform(&self) -> Arc<Platform>;
     /// Has at least the Services of `namespace`; see [`Workloads::read`].
-    fn workloads(&self, namespace: Option<&str>, operator_namespace: &str) -> Arc<Workloads>;
+    fn workloads(&self, namespace: Option<&str>, operator_namespace: &str) -> Workloads;
     fn select(&self, api_version: &str, plural: &str, namespace: &str, labels: &str) -> anyhow::Result<Vec<Value>>;
     fn leadership(&self, namespace: &str) -> Leadership;
 }
@@ -53,8 +53,8 @@ impl Source for Cluster {
         self.list_as("v1", "services")
     }
 
-    fn workloads(&self, namespace: Option<&str>, operator_namespace: &str) -> Arc<Workloads> {
-        Arc::new(Workloads::read(self, namespace, operator_namespace))
+    fn workloads(&self, namespace: Option<&str>, operator_namespace: &str) -> Workloads {
+        Workloads::read(self, namespace, operator_namespace)
     }
 
     fn platform(&self) -> Arc<Platform> {

@@ -8,15 +8,24 @@ use operator_core::forecast::{Lifecycle, Pod, Service};
 use operator_core::json::{condition, items, name, text};
 use serde_json::Value;
 
-use crate::cluster::connection::Cluster;
+use crate::cluster::connection::{Cluster, is_forbidden};
 
 /// The pods behind the Services of type LoadBalancer.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug)]
 pub(crate) struct Workloads {
     pub(crate) services: BTreeMap<ServiceKey, Service>,
     /// The node of each ready operator.
     pub(crate) operator_nodes: Vec<String>,
     /// What could not be read, and what follows from that.
+    pub(crate) notes: Vec<String>,
+}
+
+/// The pods behind all Services. `lbstack ui` polls these, and watches the Services.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Pods {
+    /// `None` if the EndpointSlices cannot be read.
+    pub(crate) ready: Option<BTreeMap<ServiceKey, Vec<Pod>>>,
+    pub(crate) operator_nodes: Vec<String>,
     pub(crate) notes: Vec<String>,
 }
 
@@ -26,56 +35,93 @@ type Placement = BTreeMap<String, String>;
 impl Workloads {
     /// Reads one namespace, or all. `operator_namespace` is that of lbstack.
     pub(crate) fn read(cluster: &Cluster, namespace: Option<&str>, operator_namespace: &str) -> Self {
-        let mut workloads = Self::default();
-        if let Err(error) = workloads.read_services(cluster, namespace) {
-            workloads.services.clear();
-            workloads.notes.push(format!("the cost of a drain or a death is unknown: {error}"));
-        }
+        let mut services = BTreeMap::new();
+        let listed = cluster.visit("v1", "services", namespace, |service| {
+            if let Some(settings) = forecast_settings(service) {
+                services.insert(ServiceKey::new(namespace_of(service), name(service)), settings);
+            }
+        });
 
+        let pods = match listed {
+            Ok(()) => Pods::read(cluster, namespace, operator_namespace),
+            Err(error) => Pods::unknown(&error).with_operators(cluster, operator_namespace),
+        };
+        Self::new(services, &pods)
+    }
+
+    /// Gives each of the `services` its pods. If the pods are unknown, no Service is kept, so none gets a forecast.
+    pub(crate) fn new(mut services: BTreeMap<ServiceKey, Service>, pods: &Pods) -> Self {
+        if let Some(ready) = &pods.ready {
+            for (key, service) in &mut services {
+                service.pods = ready.get(key).cloned().unwrap_or_default();
+            }
+        } else {
+            services.clear();
+        }
+        Self { services, operator_nodes: pods.operator_nodes.clone(), notes: pods.notes.clone() }
+    }
+}
+
+impl Pods {
+    /// Reads one namespace, or all. `operator_namespace` is that of lbstack.
+    pub(crate) fn read(cluster: &Cluster, namespace: Option<&str>, operator_namespace: &str) -> Self {
+        let pods = Self::read_ready_pods(cluster, namespace).unwrap_or_else(|error| Self::unknown(&error));
+        pods.with_operators(cluster, operator_namespace)
+    }
+
+    fn unknown(error: &anyhow::Error) -> Self {
+        Self { notes: vec![format!("the cost of a drain or a death is unknown: {error}")], ..Self::default() }
+    }
+
+    fn with_operators(mut self, cluster: &Cluster, operator_namespace: &str) -> Self {
         let selector = format!("{}={}", label::COMPONENT, label::COMPONENT_OPERATOR);
         match cluster.select("v1", "pods", operator_namespace, &selector) {
             Ok(pods) => {
                 let ready = pods.iter().filter(|pod| condition(pod, "Ready")["status"] == "True");
-                workloads.operator_nodes = ready.map(|pod| text(&pod["spec"]["nodeName"])).collect();
+                self.operator_nodes = ready.map(|pod| text(&pod["spec"]["nodeName"])).collect();
             }
-            Err(error) => workloads.notes.push(format!("the operators' nodes are unknown: {error}")),
+            Err(error) => self.notes.push(format!("the operators' nodes are unknown: {}", why_unlisted(&error))),
         }
-        workloads
+        self
     }
 
-    fn read_services(&mut self, cluster: &Cluster, namespace: Option<&str>) -> anyhow::Result<()> {
-        let mut placements = BTreeMap::new();
-        cluster.visit("v1", "services", namespace, |service| {
-            if service["spec"]["type"] == "LoadBalancer" {
-                let key = ServiceKey::new(namespace_of(service), name(service));
-                placements.insert(key.clone(), Placement::new());
-                self.services.insert(key, Service::read(service));
-            }
-        })?;
-
+    fn read_ready_pods(cluster: &Cluster, namespace: Option<&str>) -> anyhow::Result<Self> {
+        let mut placements: BTreeMap<ServiceKey, Placement> = BTreeMap::new();
         cluster.visit("discovery.k8s.io/v1", "endpointslices", namespace, |slice| {
             let key = ServiceKey::new(namespace_of(slice), text(&slice["metadata"]["labels"][label::SERVICE_NAME]));
-            if let Some(placement) = placements.get_mut(&key) {
-                placement.extend(items(&slice["endpoints"]).filter_map(ready_pod));
-            }
+            placements.entry(key).or_default().extend(items(&slice["endpoints"]).filter_map(ready_pod));
         })?;
 
         let mut lifecycles = BTreeMap::new();
         let listed = cluster.visit("v1", "pods", namespace, |pod| {
             lifecycles.insert(format!("{}/{}", namespace_of(pod), name(pod)), Lifecycle::read(pod));
         });
+        let mut notes = Vec::new();
         if let Err(error) = listed {
-            self.notes.push(format!("the costs assume plain Deployments without preStop hooks: {error}"));
+            notes.push(format!("the costs assume plain Deployments without preStop hooks: {}", why_unlisted(&error)));
         }
 
-        for (key, service) in &mut self.services {
-            for (pod, node) in placements.remove(key).unwrap_or_default() {
+        let mut ready = BTreeMap::new();
+        for (key, placement) in placements {
+            let mut pods = Vec::new();
+            for (pod, node) in placement {
                 let lifecycle = lifecycles.get(&format!("{}/{pod}", key.namespace())).copied().unwrap_or_default();
-                service.pods.push(Pod { node, lifecycle });
+                pods.push(Pod { node, lifecycle });
             }
+            ready.insert(key, pods);
         }
-        Ok(())
+        Ok(Self { ready: Some(ready), operator_nodes: Vec::new(), notes })
     }
+}
+
+/// A Service without its pods; `None` unless it is of type LoadBalancer.
+pub(crate) fn forecast_settings(service: &Value) -> Option<Service> {
+    (service["spec"]["type"] == "LoadBalancer").then(|| Service::read(service))
+}
+
+/// Why the pods could not be listed. The role `lbstack-viewer` lacks that right by design, so its note is short.
+fn why_unlisted(error: &anyhow::Error) -> String {
+    if is_forbidden(error) { "this account cannot list the pods".to_owned() } else { error.to_string() }
 }
 
 fn namespace_of(object: &Value) -> &str {

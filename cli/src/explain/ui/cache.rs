@@ -4,18 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use kube::ResourceExt as _;
-use kube::api::DynamicObject;
+use kube::api::{DynamicObject, ObjectMeta};
 use kube::runtime::watcher::Event;
+use kube::{Resource, ResourceExt as _};
 use operator_core::address::ServiceKey;
 use operator_core::address::input::view::ServiceView;
+use operator_core::forecast;
+use operator_core::json::Shallow;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::cluster::connection::Cluster;
 use crate::cluster::installation::Source;
 use crate::cluster::leader::Leadership;
 use crate::cluster::platform::Platform;
-use crate::cluster::workloads::Workloads;
+use crate::cluster::workloads::{Pods, Workloads, forecast_settings};
 
 /// Copies share their objects, so a request can keep one while the watches go on.
 #[derive(Clone)]
@@ -23,23 +26,44 @@ pub(crate) struct Cache {
     server: String,
     /// The namespace of lbstack, and of all `objects`.
     pub(super) namespace: String,
-    services: BTreeMap<ServiceKey, Arc<ServiceView>>,
+    services: BTreeMap<ServiceKey, Arc<WatchedService>>,
     /// By plural and name.
     objects: BTreeMap<&'static str, BTreeMap<String, Arc<Value>>>,
     platform: Arc<Platform>,
-    workloads: Arc<Workloads>,
+    pods: Arc<Pods>,
     leadership: Leadership,
     /// Reads the endpoints and pods of one Service on demand. Watching all of them would cost too much.
     pub(super) cluster: Option<Arc<Cluster>>,
 }
 
-/// An event of one watch, or a new reading of the platform, the workloads or the Lease.
+/// What the page keeps of a Service.
+#[derive(Clone, Debug, Deserialize, Resource)]
+#[resource(inherit = k8s_openapi::api::core::v1::Service)]
+#[serde(try_from = "Shallow")]
+pub(super) struct WatchedService {
+    /// `derive(Resource)` needs this field. It has only the resource version, at which the watch resumes.
+    metadata: ObjectMeta,
+    view: ServiceView,
+    forecast_settings: Option<forecast::Service>,
+}
+
+impl TryFrom<Shallow> for WatchedService {
+    type Error = serde_json::Error;
+
+    fn try_from(Shallow(service): Shallow) -> Result<Self, Self::Error> {
+        let view = ServiceView::deserialize(&service)?;
+        let metadata = ObjectMeta { resource_version: view.resource_version(), ..ObjectMeta::default() };
+        Ok(Self { metadata, view, forecast_settings: forecast_settings(&service) })
+    }
+}
+
+/// An event of one watch, or a new reading of the platform, the pods or the Lease.
 pub(super) enum Change {
-    Service(Event<ServiceView>),
+    Service(Event<WatchedService>),
     /// With the plural of the resource.
     Object(&'static str, Event<DynamicObject>),
     Platform(Arc<Platform>),
-    Workloads(Arc<Workloads>),
+    Pods(Arc<Pods>),
     Leadership(Leadership),
 }
 
@@ -51,7 +75,7 @@ impl Change {
             Self::Service(Event::InitDone)
                 | Self::Object(_, Event::InitDone)
                 | Self::Platform(_)
-                | Self::Workloads(_)
+                | Self::Pods(_)
                 | Self::Leadership(_)
         )
     }
@@ -66,7 +90,7 @@ impl Cache {
             services: BTreeMap::new(),
             objects: BTreeMap::new(),
             platform: Arc::default(),
-            workloads: Arc::default(),
+            pods: Arc::default(),
             leadership: Leadership::default(),
             cluster: None,
         }
@@ -76,9 +100,9 @@ impl Cache {
     pub(super) fn apply(&mut self, change: Change) {
         match change {
             Change::Service(Event::InitApply(service) | Event::Apply(service)) => {
-                self.services.insert(service.key(), Arc::new(service));
+                self.services.insert(service.view.key(), Arc::new(service));
             }
-            Change::Service(Event::Delete(service)) => _ = self.services.remove(&service.key()),
+            Change::Service(Event::Delete(service)) => _ = self.services.remove(&service.view.key()),
             Change::Service(Event::Init | Event::InitDone) => {}
             Change::Object(plural, event) => {
                 let objects = self.objects.entry(plural).or_default();
@@ -91,7 +115,7 @@ impl Cache {
                 }
             }
             Change::Platform(platform) => self.platform = platform,
-            Change::Workloads(workloads) => self.workloads = workloads,
+            Change::Pods(pods) => self.pods = pods,
             Change::Leadership(leadership) => self.leadership = leadership,
         }
     }
@@ -115,11 +139,18 @@ impl Source for Cache {
     }
 
     fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
-        Ok(self.services.values().map(|service| ServiceView::clone(service)).collect())
+        Ok(self.services.values().map(|service| service.view.clone()).collect())
     }
 
-    fn workloads(&self, _: Option<&str>, _: &str) -> Arc<Workloads> {
-        Arc::clone(&self.workloads)
+    fn workloads(&self, namespace: Option<&str>, _: &str) -> Workloads {
+        let mut services = BTreeMap::new();
+        for (key, service) in &self.services {
+            let is_wanted = namespace.is_none_or(|namespace| namespace == key.namespace());
+            if is_wanted && let Some(settings) = &service.forecast_settings {
+                services.insert(key.clone(), settings.clone());
+            }
+        }
+        Workloads::new(services, &self.pods)
     }
 
     fn platform(&self) -> Arc<Platform> {

@@ -26,6 +26,7 @@ use super::cache::{Cache, Change};
 use crate::cluster::connection::{Cluster, cause};
 use crate::cluster::installation::Source as _;
 use crate::cluster::leader::{Leadership, RENEWAL};
+use crate::cluster::workloads::Pods;
 
 /// The API server ends each watch request after this time, so the watcher notices a dead connection soon after.
 const WATCH_SECONDS: u32 = 25;
@@ -40,7 +41,7 @@ const RETRY_FORBIDDEN: Duration = Duration::from_secs(30);
 const PLATFORM_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A watch of all pods would cost too much. A large cluster gets a longer pause than this.
-const WORKLOADS_INTERVAL: Duration = Duration::from_secs(15);
+const PODS_INTERVAL: Duration = Duration::from_secs(15);
 
 /// What is known about the cluster.
 #[derive(Clone)]
@@ -106,7 +107,7 @@ async fn follow(
 ) -> anyhow::Result<Infallible> {
     let mut watches = watches(&cluster.client, &cache.namespace);
     watches.push(poll_platform(Arc::clone(cluster)));
-    watches.push(poll_workloads(Arc::clone(cluster), cache.namespace.clone()));
+    watches.push(poll_pods(Arc::clone(cluster), cache.namespace.clone()));
     watches.push(poll_leadership(Arc::clone(cluster), cache.namespace.clone()));
     for watch in &mut watches {
         while let Some(change) = watch.try_next().await? {
@@ -168,16 +169,16 @@ fn poll_platform(cluster: Arc<Cluster>) -> BoxStream<'static, anyhow::Result<Cha
 }
 
 /// Yields the first reading and each change, and reads for at most a fiftieth of the time.
-fn poll_workloads(cluster: Arc<Cluster>, namespace: String) -> BoxStream<'static, anyhow::Result<Change>> {
-    let read = move || cluster.workloads(None, &namespace);
+fn poll_pods(cluster: Arc<Cluster>, namespace: String) -> BoxStream<'static, anyhow::Result<Change>> {
+    let read = move || Arc::new(Pods::read(&cluster, None, &namespace));
     let changes = stream::try_unfold((read, None, Duration::ZERO), async |(read, known, mut pause)| {
         loop {
             sleep(pause).await;
             let began = Instant::now();
-            let workloads = spawn_blocking(read.clone()).await?;
-            pause = WORKLOADS_INTERVAL.max(50 * began.elapsed());
-            if known.as_ref() != Some(&workloads) {
-                return Ok(Some((Change::Workloads(Arc::clone(&workloads)), (read, Some(workloads), pause))));
+            let pods = spawn_blocking(read.clone()).await?;
+            pause = PODS_INTERVAL.max(50 * began.elapsed());
+            if known.as_ref() != Some(&pods) {
+                return Ok(Some((Change::Pods(Arc::clone(&pods)), (read, Some(pods), pause))));
             }
         }
     });

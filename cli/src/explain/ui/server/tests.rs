@@ -2,7 +2,8 @@ use axum::body::{Body, to_bytes};
 use crds::configuration::Content;
 use crds::names::object;
 use kube::runtime::watcher::Event;
-use operator_core::address::input::view::ServiceView;
+use operator_core::address::ServiceKey;
+use operator_core::forecast::{Lifecycle, Pod};
 use operator_core::stack::configuration::active::digest;
 use serde_json::{Value, from_value, json};
 use tokio::sync::watch::{Sender, channel};
@@ -10,10 +11,11 @@ use tower::ServiceExt as _;
 
 use super::*;
 use crate::cluster::platform::tests::platform;
-use crate::explain::ui::cache::Change;
+use crate::cluster::workloads::Pods;
+use crate::explain::ui::cache::{Change, WatchedService};
 
 /// A Service that holds 192.0.2.1.
-fn service() -> ServiceView {
+fn service() -> WatchedService {
     let service = json!({
         // `lbstack why services/web` would take this namespace for the kind.
         "metadata": {"namespace": "services", "name": "web"},
@@ -304,4 +306,25 @@ async fn no_data_is_served_while_the_cluster_cannot_be_read() {
             assert_eq!((code, text.as_str()), expected, "{path}");
         }
     }
+}
+
+#[tokio::test]
+async fn watched_service_gets_a_forecast_from_the_polled_pods() {
+    let fixture = Fixture::new();
+    assert_eq!(fixture.json("/api/status").await["forecasts"], json!([]));
+
+    let pod = Pod { node: "a".to_owned(), lifecycle: Lifecycle::default() };
+    let ready = [(ServiceKey::new("services", "web"), vec![pod])].into();
+    let mut cache = cache();
+    cache.apply(Change::Pods(Arc::new(Pods { ready: Some(ready), ..Pods::default() })));
+    fixture.updates.send_replace(Update::Current { cache: Arc::new(cache), version: 2 });
+    assert_eq!(fixture.json("/api/status").await["forecasts"][0]["service"], "services/web");
+}
+
+#[test]
+fn service_with_a_deeply_nested_field_is_readable() {
+    let nested = format!("{}{}", "[".repeat(200), "]".repeat(200));
+    let service =
+        format!(r#"{{"metadata": {{"namespace": "a", "name": "web", "managedFields": [{{"fieldsV1": {nested}}}]}}}}"#);
+    serde_json::from_str::<WatchedService>(&service).unwrap();
 }
