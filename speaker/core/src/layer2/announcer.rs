@@ -230,6 +230,10 @@ impl Announcer {
             || self.link_ups.is_recent()
             || view.live_nodes().any(|(node, _)| node.keeps_addresses())
             || membership.snapshot().is_some_and(|it| it.has_unverified_owners(&view.node, &view.members));
+        // A node that steps down until it reaches the API server is not drained. After a power failure, most nodes do so.
+        if !owners_unverified && observation.fitness.cause == Some(Cause::Draining) {
+            self.ownership.handle_drained();
+        }
         let preempts = self.ownership.handle_members(view, membership.snapshot(), !owners_unverified, now);
         let (record, segments) = self.update_record(&observation, now);
         let silent_on = membership.silent_on(&segments);

@@ -109,6 +109,11 @@ impl Ownership {
         (self.inherited, self.cold_start) = (Some(addresses), ColdStart::Over);
     }
 
+    /// Ends the cold start of a drained node, which can return a minute later, when the addresses have clients.
+    pub fn handle_drained(&mut self) {
+        self.cold_start = ColdStart::Over;
+    }
+
     /// Looks for a cold start before an election, and returns whether this node preempts. `is_verified` negates
     /// [`Election::owners_unverified`].
     pub fn handle_members(

@@ -47,10 +47,6 @@ impl ColdStart {
             // This is final, because a speaker is young again after a crash, or after a rollout of an earlier release.
             (_, Some(it)) if it.holding.is_some() || lead > Some(SAME_START) => *self = Self::Over,
             (Self::New, _) => *self = Self::Possible { until: now + FIT_TIMEOUT, fit_since: None },
-            // A drained node takes no part, because it can return a minute later, when the addresses have clients.
-            (Self::Possible { .. }, Some(_)) if is_verified && view.node_state(&view.node).is_draining() => {
-                *self = Self::Over;
-            }
             (Self::Possible { until, fit_since }, Some(_)) if is_verified => {
                 let own = view.node_state(&view.node);
                 let is_due = now < *until && lead.is_some() && own.is_fit();
