@@ -25,7 +25,8 @@ const SHOP: &str = "returns";
 /// All IPv4 addresses of the proposed pool.
 const SERVICES: usize = 10;
 
-/// Services whose addresses are on all three nodes, and whose only pod is on node `a`.
+/// Services whose addresses are on all three nodes, and which have a pod on every node.
+/// The address of a single pod would stay on that pod's node.
 struct Shop<'lab> {
     platform: Platform<'lab>,
     addresses: Vec<String>,
@@ -34,10 +35,11 @@ struct Shop<'lab> {
 impl<'lab> Shop<'lab> {
     fn start(lab: &'lab Lab) -> Result<Self> {
         let platform = crate::installed_with(lab, &[], &command::output(lab.command("lbstack").arg("init"))?)?;
-        let mut pods = workload::deployment(SHOP, "web", 1);
-        pods["spec"]["template"]["spec"]["nodeName"] = json!("a");
+        lab.apply(&workload::manifest(&[workload::namespace(SHOP), workload::daemon_set(SHOP, "web")]))?;
+        lab.kubectl(&["rollout", "status", "-n", SHOP, "daemonset/web", "--timeout=60s"])?;
+
         let names: Vec<_> = (0..SERVICES).map(|number| format!("web-{number}")).collect();
-        let mut objects = vec![workload::namespace(SHOP), pods];
+        let mut objects = Vec::new();
         for name in &names {
             let mut service = workload::service(SHOP, "web");
             service["metadata"]["name"] = json!(name);
@@ -60,6 +62,17 @@ impl<'lab> Shop<'lab> {
             let owners = self.owners()?;
             ensure!(BTreeSet::from_iter(&owners).into_iter().eq(nodes), "they are on {owners:?}");
             Ok(owners)
+        })
+    }
+
+    /// Waits until this many pods have answered a client.
+    fn wait_pods_answer(&self, count: usize) -> Result<()> {
+        let url = format!("http://{}/", self.addresses[0]);
+        let mut pods = BTreeSet::new();
+        until(&format!("{count} pods to answer"), DEFAULT_TIMEOUT, || {
+            pods.insert(self.platform.lab.client().pod_behind(&url)?.pod);
+            ensure!(pods.len() == count, "only {pods:?} have");
+            Ok(())
         })
     }
 
@@ -117,7 +130,7 @@ fn drain_and_join(lab: &Lab) -> Result<()> {
     })
 }
 
-/// The service proxies of two nodes start only once the first node has every address.
+/// The service proxies of two nodes start only once the first node has every address, and all pods are ready.
 fn cold_start(lab: &Lab) -> Result<()> {
     let shop = Shop::start(lab)?;
     let (before, nodes) = (shop.owners()?, lab.all_nodes());
@@ -126,6 +139,7 @@ fn cold_start(lab: &Lab) -> Result<()> {
     let late = [lab.node("b")?.delay_kube_proxy()?, lab.node("c")?.delay_kube_proxy()?];
     nodes.iter().try_for_each(|node| node.power_on())?;
     shop.wait_owners(&["a"])?;
+    shop.wait_pods_answer(nodes.len())?;
     drop(late);
     until("each address to be back on its node", DEFAULT_TIMEOUT, || {
         let owners = shop.owners()?;
