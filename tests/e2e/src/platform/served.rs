@@ -53,16 +53,32 @@ impl<'p> Served<'p> {
     }
 
     /// Like [`Served::shared`], with an IPv4 and an IPv6 address, which every method checks. The pods avoid the usual
-    /// owner, so an outage of that node measures only the address failover. A lab can use only one of the two variants.
+    /// owner, so an outage of that node measures only the address failover. A lab can use only one of the variants.
     ///
     /// # Errors
     /// As [`Served::shared`].
     pub fn dual_stack(platform: &'p Platform<'p>) -> Result<Self> {
-        let (mut pods, mut service) = (workload::deployment(NAMESPACE, "web", 2), workload::service(NAMESPACE, "web"));
+        let mut pods = workload::deployment(NAMESPACE, "web", 2);
         let elsewhere = json!([{"key": "kubernetes.io/hostname", "operator": "NotIn", "values": [OWNER]}]);
         let required = json!({"nodeSelectorTerms": [{"matchExpressions": elsewhere}]});
         pods["spec"]["template"]["spec"]["affinity"] =
             json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}});
+        Self::deploy_dual_stack(platform, pods)
+    }
+
+    /// Like [`Served::dual_stack`], with a pod on each of three nodes. An address prefers a node with its pods, so only
+    /// here does the owner also win an election that has no current owner.
+    ///
+    /// # Errors
+    /// As [`Served::shared`].
+    pub fn dual_stack_on_every_node(platform: &'p Platform<'p>) -> Result<Self> {
+        let mut pods = workload::deployment(NAMESPACE, "web", 3);
+        pods["spec"]["template"]["spec"]["topologySpreadConstraints"][0]["whenUnsatisfiable"] = json!("DoNotSchedule");
+        Self::deploy_dual_stack(platform, pods)
+    }
+
+    fn deploy_dual_stack(platform: &'p Platform<'p>, pods: Value) -> Result<Self> {
+        let mut service = workload::service(NAMESPACE, "web");
         service["metadata"]["annotations"] = json!({"lbstack.dev/address-pool": NAMESPACE});
         service["spec"]["ipFamilyPolicy"] = json!("RequireDualStack");
         service["spec"]["ipFamilies"] = json!(["IPv4", "IPv6"]);

@@ -139,7 +139,7 @@ fn outbound_gossip_blocked(platform: &Platform<'_>, served: &Served<'_>) -> Resu
 /// This test cannot follow the [`SCENARIOS`] directly, because the end of one of their hold-downs changes the owner.
 fn inbound_traffic_blocked(lab: &Lab) -> Result<()> {
     let platform = &crate::installed(lab)?;
-    let served = Served::dual_stack(platform)?;
+    let served = Served::dual_stack_on_every_node(platform)?;
     let _solicitor = served.solicit()?;
     sleep(CONVERGENCE);
     let (owner, since) = (served.wait_owner()?, served.mark()?);
@@ -166,7 +166,7 @@ fn inbound_traffic_blocked(lab: &Lab) -> Result<()> {
 fn blocked_gossip_port(lab: &Lab) -> Result<()> {
     const ISOLATED: &str = "lbstack_membership_events_total{event=\"Isolated\"}";
     let platform = crate::installed(lab)?;
-    let served = Served::dual_stack(&platform)?;
+    let served = Served::dual_stack_on_every_node(&platform)?;
     let nodes = lab.all_nodes();
     let isolated = |node: &str| Ok(platform.speaker_metric(node, ISOLATED)?.unwrap_or_default());
     let before = nodes.iter().map(|node| isolated(node.name())).collect::<Result<Vec<_>>>()?;
