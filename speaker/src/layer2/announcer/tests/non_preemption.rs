@@ -78,9 +78,24 @@ async fn node_preempts_only_if_it_started_with_the_others_and_is_soon_fit() {
 
 #[tokio::test(start_paused = true)]
 async fn node_that_was_drained_in_a_cold_start_does_not_preempt() {
-    let (world, address) = owned_by_member().await;
+    let (mut world, address) = owned_by_member().await;
     for draining in [true, false] {
+        let mut snapshot = with_member_as_owner(address);
+        let drain_signals = DrainSignals { drain: draining, ..DrainSignals::default() };
+        let facts = NodeFacts { drain_signals, ..(*snapshot.nodes[&NodeName::from("a")]).clone() };
+        Arc::make_mut(&mut snapshot.nodes).insert("a".into(), Arc::new(facts));
+        world.see(snapshot);
+        time::sleep(A_MOMENT).await;
+
         assert_eq!(world.take_with(1, MemberRecord { draining, ..world.own_record() }, address).await, None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_stepped_down_in_a_cold_start_preempts_when_it_resumes() {
+    let (world, address) = owned_by_member().await;
+    for (draining, expected) in [(true, None), (false, Some(Take::AtOnce))] {
+        assert_eq!(world.take_with(1, MemberRecord { draining, ..world.own_record() }, address).await, expected);
     }
 }
 
@@ -125,13 +140,17 @@ fn without_preemption() -> Snapshot {
     snapshot
 }
 
+fn with_member_as_owner(address: IpAddr) -> Snapshot {
+    let mut snapshot = without_preemption();
+    snapshot.services.edit(|service| service.probing.owners = [Probing::ticket(address, "b")].into());
+    snapshot
+}
+
 /// A speaker that has just left one address to a member whose speaker reports it, and that address.
 async fn owned_by_member() -> (World, IpAddr) {
     let (mut world, address) = heard_from_member().await;
     let before = answer(&world.plans.borrow()).len();
-    let mut snapshot = without_preemption();
-    snapshot.services.edit(|service| service.probing.owners = [Probing::ticket(address, "b")].into());
-    world.see(snapshot);
+    world.see(with_member_as_owner(address));
     let after = world.plan().await;
     assert_eq!(answer(&after).len(), before - 1);
     assert!(!answer(&after).contains_key(&address));
