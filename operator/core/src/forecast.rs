@@ -179,7 +179,8 @@ impl Case<'_> {
         Some(Loss { breaks_connections, ..loss })
     }
 
-    /// With `fastFailover.routes`, any speaker's death lowers every MED. The first node to send it gets all traffic.
+    /// With `fastFailover.routes`, any speaker's death lowers every MED. The first node to send its lower MED gets
+    /// all traffic.
     fn outbidding(&self) -> Option<Loss> {
         let is_outbid = self.cluster.outbids && self.cluster.speakers.contains(self.node);
         let moves_traffic = is_outbid && self.service.routing.len() > 1;

@@ -230,7 +230,8 @@ impl Announcer {
             || self.link_ups.is_recent()
             || view.live_nodes().any(|(node, _)| node.keeps_addresses())
             || membership.snapshot().is_some_and(|it| it.has_unverified_owners(&view.node, &view.members));
-        // A node that steps down until it reaches the API server is not drained. After a power failure, most nodes do so.
+        // Only a drain of the Node ends the cold start, and a restored view may show an outdated one. The record's
+        // `draining` also covers a step-down without the API server, which is usual after a power failure.
         if !owners_unverified && observation.fitness.cause == Some(Cause::Draining) {
             self.ownership.handle_drained();
         }

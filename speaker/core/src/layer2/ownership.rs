@@ -109,7 +109,7 @@ impl Ownership {
         (self.inherited, self.cold_start) = (Some(addresses), ColdStart::Over);
     }
 
-    /// Ends the cold start of a drained node, which can return a minute later, when the addresses have clients.
+    /// Ends the cold start. A drained node may be uncordoned a minute later, when the addresses have clients.
     pub fn handle_drained(&mut self) {
         self.cold_start = ColdStart::Over;
     }
