@@ -43,7 +43,7 @@ pub(crate) struct Cache {
 pub(super) struct WatchedService {
     /// `derive(Resource)` needs this field. It has only the resource version, at which the watch resumes.
     metadata: ObjectMeta,
-    view: ServiceView,
+    view: Box<ServiceView>,
     forecast_settings: Option<forecast::Service>,
 }
 
@@ -53,7 +53,7 @@ impl TryFrom<Shallow> for WatchedService {
     fn try_from(Shallow(service): Shallow) -> Result<Self, Self::Error> {
         let view = ServiceView::deserialize(&service)?;
         let metadata = ObjectMeta { resource_version: view.resource_version(), ..ObjectMeta::default() };
-        Ok(Self { metadata, view, forecast_settings: forecast_settings(&service) })
+        Ok(Self { metadata, view: Box::new(view), forecast_settings: forecast_settings(&service) })
     }
 }
 
@@ -139,7 +139,7 @@ impl Source for Cache {
     }
 
     fn services(&self) -> anyhow::Result<Vec<ServiceView>> {
-        Ok(self.services.values().map(|service| service.view.clone()).collect())
+        Ok(self.services.values().map(|service| ServiceView::clone(&service.view)).collect())
     }
 
     fn workloads(&self, namespace: Option<&str>, _: &str) -> Workloads {
