@@ -733,4 +733,15 @@ mod long {
             "cordon:2 drain:0 reboot:0+long-hang:1@1573",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn udp_flow_leaves_the_host_network_pod_of_a_dead_server() {
+        replay(
+            1_063_605,
+            "nodes:3 servers:3 production routed-cluster:2 routed-cluster:1 routed-cluster:1 routed-cluster:1 \
+             routed-local:3 routed-cluster-shared:1 host-network,routed-cluster-udp:1",
+            "+361s-unplug:2@2581",
+        );
+    }
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::api::{Slices, Watch};
 use super::node::NodeId;
+use super::pod::Endpoint;
 use super::{Cluster, Service};
 
 /// kube-proxy's `minSyncPeriod`. Its first sync takes as long.
@@ -33,6 +34,14 @@ impl ServiceProxy {
 
         let used = usable.filter(|endpoint| endpoint.is_ready() || !has_ready);
         Some(used.map(|endpoint| (endpoint.address, service.workload.target_port()).into()).collect())
+    }
+
+    /// The programmed endpoint with this address and port. All `hostNetwork` pods of a node have the same address.
+    fn endpoint(&self, socket: SocketAddr) -> Option<&Endpoint> {
+        let mut slices = self.programmed.as_ref()?.iter();
+        let (_, endpoints) = slices.find(|(workload, _)| workload.target_port() == socket.port())?;
+        let matching = endpoints.iter().filter(|endpoint| endpoint.address == socket.ip());
+        matching.max_by_key(|endpoint| endpoint.is_serving)
     }
 
     /// Whether the Service's `healthCheckNodePort` answers 200.
@@ -73,9 +82,8 @@ impl Cluster {
 
             // kube-proxy deletes the UDP flows to the pods that no longer serve, and Cilium those to unlisted pods.
             let keeps_unready = self.layout.has_cilium();
-            let endpoints = || proxy.programmed.iter().flat_map(|slices| slices.values()).flatten();
             node.conntrack.retain(|_, flow| {
-                !flow.is_udp || endpoints().any(|pod| (pod.is_serving || keeps_unready) && pod.address == flow.pod.ip())
+                !flow.is_udp || proxy.endpoint(flow.pod).is_some_and(|pod| pod.is_serving || keeps_unready)
             });
         }
 
