@@ -50,7 +50,7 @@ impl Experience {
 
         if depends_on_path(cluster, service, trouble)
             || awaits_kubelet(cluster, service)
-            || has_missed_replacement(world, service)
+            || has_missed_lost_pod(world, service)
             || awaits_control_plane(world, service, trouble)
             || awaits_boot(cluster, service)
         {
@@ -83,11 +83,11 @@ fn awaits_kubelet(cluster: &Cluster, service: &Service) -> bool {
     !has_serving_pod(cluster, service) && cluster.pods_of(service.workload).any(|pod| pod.status.is_marked)
 }
 
-/// A service proxy may or may not hear of a pod's replacement just before the API server freezes. After an outage, the
-/// speaker that hears of it first leaves the address to one that has yet to reconnect.
-fn has_missed_replacement(world: &World, service: &Service) -> bool {
+/// A service proxy may or may not hear that a pod is no longer ready just before the API server freezes. After an
+/// outage, a speaker that has yet to reconnect disagrees with the others about which node should have the address.
+fn has_missed_lost_pod(world: &World, service: &Service) -> bool {
     let cluster = &world.cluster;
-    if !cluster.api.endpoints(service.workload).iter().any(|endpoint| endpoint.is_terminating) {
+    if cluster.api.endpoints(service.workload).iter().all(|endpoint| endpoint.is_ready()) {
         return false;
     }
 
