@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use super::new_connections::works;
 use crate::model::api::Reach;
 use crate::model::node::{self, NodeId};
+use crate::model::pod::Workload;
 use crate::model::{Cluster, Service, TICK};
 use crate::world::World;
 
@@ -98,15 +99,21 @@ fn has_missed_lost_pod(world: &World, service: &Service) -> bool {
     cluster.api_on_segment() != Reach::Answers && entry_nodes.iter().any(|node| cluster.proxy_lags(*node, service))
 }
 
-/// Kubernetes may or may not correct the EndpointSlices before the operation stops the control plane.
+/// Kubernetes may or may not correct the EndpointSlices before the operation stops the control plane. Likewise, a drain
+/// may or may not evict its pods before a fault stops it.
 fn awaits_control_plane(world: &World, service: &Service, trouble: &Trouble) -> bool {
     let cluster = &world.cluster;
-    if !trouble.reboots_server || world.has_controller_manager() {
+    if world.has_controller_manager() {
         return false;
     }
 
     let mut serving = cluster.api.endpoints(service.workload).iter().filter(|endpoint| endpoint.is_serving);
-    !has_serving_pod(cluster, service) || !serving.all(|endpoint| works(cluster, service, endpoint))
+    if trouble.reboots_server {
+        return !has_serving_pod(cluster, service) || !serving.all(|endpoint| works(cluster, service, endpoint));
+    }
+
+    let has_exited = |pod| cluster.pods.get(&pod).is_none_or(|pod| pod.is_deleted && pod.running().is_none());
+    service.workload != Workload::ApiServer && serving.any(|endpoint| has_exited(endpoint.pod))
 }
 
 /// An address waits until the node of its pod has a speaker and counts as booted. A `hostNetwork` pod can be faster.
