@@ -112,6 +112,19 @@ impl Cluster {
         self.change_node(node).booted_at = Some(self.now);
     }
 
+    /// An operator replica that returns with its node sees the false alarms that it has missed, and pauses only now.
+    pub(crate) fn repeat_missed_false_alarms(&mut self, returned: NodeId, away_since: Instant) {
+        if !self.pods_of(Workload::Operator).any(|pod| pod.node == returned && pod.running().is_some()) {
+            return;
+        }
+
+        for node in &mut self.nodes {
+            if node.false_alarms.last().is_some_and(|alarm| away_since <= *alarm) {
+                node.false_alarms.push(self.now);
+            }
+        }
+    }
+
     /// Runs the programs on each node, and the router's timers.
     pub(crate) fn tick(&mut self) {
         self.update_api_servers();

@@ -35,6 +35,10 @@ fn set(fault: &ScheduledFault, is_on: bool, world: &mut World) {
     }
 
     cluster.path_version += 1;
+    if !is_on && let Some(victim) = fault.victim {
+        cluster.repeat_missed_false_alarms(victim, fault.from);
+    }
+
     let victim = fault.victim.unwrap_or_default();
     match kind {
         Fault::PowerCut(_) if is_on => cluster.cut_power(victim),
