@@ -1,5 +1,6 @@
 //! Checks docs/concepts/guarantees.md. The judge reads the models and the published status, and calls no decision.
 
+mod cold_start;
 pub(crate) mod comparison;
 mod experience;
 mod forecast;
@@ -101,6 +102,7 @@ pub(crate) struct Outcome {
     events: Option<Events>,
     operation_time: Duration,
     reboots_server: bool,
+    delayed_cold_start_ends: Option<Instant>,
     services: Vec<Service>,
     experiences: Vec<Experience>,
     connections: Vec<Connection>,
@@ -275,6 +277,7 @@ impl Judge {
             events: self.events,
             operation_time: self.operation_time,
             reboots_server: self.trouble.reboots_server,
+            delayed_cold_start_ends: cold_start::delayed_end(&world.cluster),
             services: world.cluster.services.clone(),
             experiences: self.experiences.clone(),
             connections,

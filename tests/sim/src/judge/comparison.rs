@@ -73,6 +73,14 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         }
 
         for connection in protected.connections.iter().filter(|connection| connection.service == number) {
+            // The other run may boot that node too late for the cold start, or in an earlier step.
+            if let (State::Reset { at }, Some(end)) = (connection.state, protected.delayed_cold_start_ends)
+                && at <= end
+                && !service.is_routed
+            {
+                continue;
+            }
+
             let is_broken = matches!(connection.state, State::Stalled { .. } | State::Reset { .. } | State::TimedOut);
             let survives_without =
                 control.connections.iter().any(|other| is_same(connection, other) && other.state == State::Open);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use operator_core::forecast::{self, Event, Forecast, Lifecycle, Loss, Until};
 use steps::limits::FAILOVER;
 
-use super::{Check, Events, Finding};
+use super::{Check, Events, Finding, cold_start};
 use crate::layout::Profile;
 use crate::model::clients::State;
 use crate::model::node::{self, NodeId};
@@ -17,11 +17,7 @@ use crate::model::{Cluster, Service, TICK, router};
 use crate::world::World;
 
 /// The model's kubelet starts a pod within this time.
-const POD_START: Duration = Duration::from_secs(3);
-/// Nodes that boot together share the layer-2 addresses. The model's last node is fit after 10 s, and preempts for 4 s.
-const COLD_START: Duration = Duration::from_secs(14);
-/// A speaker that starts within this time of all others takes part in that.
-const SAME_START: Duration = Duration::from_secs(30);
+pub(super) const POD_START: Duration = Duration::from_secs(3);
 
 pub(super) struct Prediction {
     node: NodeId,
@@ -90,7 +86,7 @@ impl Prediction {
                     && !is_leaving(open.first_node)
                     && (self.until.is_none() || open.first_node != self.node)
             });
-            let from = if service.is_routed { self.from } else { self.from.max(end_of_cold_start(cluster)) };
+            let from = if service.is_routed { self.from } else { self.from.max(cold_start::end(cluster)) };
             let broken = spared.find(|open| matches!(open.state, State::Reset { at } if from < at));
             if let Some(open) = broken
                 && !loss.is_some_and(|loss| loss.breaks_connections)
@@ -111,13 +107,6 @@ impl Prediction {
             Some(Until::NodeReturns) => true,
         }
     }
-}
-
-/// When the last node that has booted together with the others has taken its share of the addresses.
-fn end_of_cold_start(cluster: &Cluster) -> Instant {
-    let boots = cluster.nodes.iter().filter_map(|node| node.booted_at);
-    let last_boot = boots.filter(|boot| *boot <= cluster.epoch + SAME_START + POD_START).max();
-    last_boot.unwrap_or(cluster.epoch) + COLD_START
 }
 
 fn names(nodes: impl IntoIterator<Item = NodeId>) -> BTreeSet<String> {
