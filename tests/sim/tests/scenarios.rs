@@ -744,4 +744,46 @@ mod long {
             "+361s-unplug:2@2581",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn pod_turns_unready_while_the_node_of_the_other_one_is_cut_off() {
+        replay(
+            1_202_351,
+            "nodes:3 servers:3 production lan-local:2 lan-cluster-udp:1 lan-cluster:1 lan-cluster-udp:3",
+            "+5s-hang:0@7135 overload:0+8s-unplug:2@2827",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn operator_that_was_cut_off_learns_of_a_false_alarm_late() {
+        replay(
+            1_103_811,
+            "nodes:3 servers:0 production lan-cluster:3",
+            "+long-unplug:2@8728+hang:1@4412 +11s-shutdown:1@9306",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn drain_evicts_pods_before_the_controller_manager_is_back() {
+        replay(
+            1_104_683,
+            "nodes:3 servers:1 production cilium-dsr lan-cluster:2 lan-cluster:3 lan-cluster-shared:3 \
+             lan-cluster:1",
+            "new-node:1+6s-power-cut:0@4430",
+        );
+    }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn rebooted_node_joins_the_cold_start_in_only_one_of_the_runs() {
+        replay(
+            1_106_363,
+            "nodes:3 servers:0 production cilium lan-local:1 lan-cluster-udp:2 lan-local:2 lan-cluster:1 \
+             lan-cluster-shared:1",
+            "cordon:0 reboot:2+3s-unplug:1@1925 drain:2",
+        );
+    }
 }
