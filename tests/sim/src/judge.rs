@@ -18,7 +18,7 @@ use steps::{Fault, Injection, Operation, Step, limits};
 use crate::layout::{Profile, Protections};
 use crate::model::clients::Connection;
 use crate::model::node::{self, NodeId};
-use crate::model::{Cluster, Service, router, trace};
+use crate::model::{Cluster, Service, TICK, router, trace};
 use crate::world::World;
 use experience::{Experience, Trouble};
 use new_connections::Allowance;
@@ -102,6 +102,7 @@ pub(crate) struct Outcome {
     events: Option<Events>,
     operation_time: Duration,
     reboots_server: bool,
+    began_with_reconnecting_speaker: bool,
     delayed_cold_start_ends: Option<Instant>,
     services: Vec<Service>,
     experiences: Vec<Experience>,
@@ -120,6 +121,7 @@ pub(crate) struct Judge {
     trouble: Trouble,
     started_at: Instant,
     operation_time: Duration,
+    began_with_reconnecting_speaker: bool,
     /// `None` if only the healing is checked.
     events: Option<Events>,
     finding: Option<Finding>,
@@ -140,6 +142,7 @@ impl Judge {
             trouble: Trouble::default(),
             started_at: cluster.now,
             operation_time: Duration::ZERO,
+            began_with_reconnecting_speaker: false,
             events: None,
             finding: None,
             experiences: vec![Experience::default(); services],
@@ -216,6 +219,9 @@ impl Judge {
     /// Takes the state after a tick.
     pub(crate) fn observe(&mut self, world: &World, paths_have_changed: bool) {
         let cluster = &world.cluster;
+        if cluster.now <= self.started_at + TICK {
+            self.began_with_reconnecting_speaker = world.has_reconnecting_speaker();
+        }
         if paths_have_changed && self.faults.first().is_some_and(|fault| cluster.now <= fault.from) {
             self.note_exposure(cluster);
         }
@@ -277,6 +283,7 @@ impl Judge {
             events: self.events,
             operation_time: self.operation_time,
             reboots_server: self.trouble.reboots_server,
+            began_with_reconnecting_speaker: self.began_with_reconnecting_speaker,
             delayed_cold_start_ends: cold_start::delayed_end(&world.cluster),
             services: world.cluster.services.clone(),
             experiences: self.experiences.clone(),

@@ -786,4 +786,16 @@ mod long {
             "cordon:0 reboot:2+3s-unplug:1@1925 drain:2",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn speaker_hears_of_a_returned_nodes_udp_pod_after_kube_proxy() {
+        replay(
+            1_206_831,
+            "nodes:3 servers:1 production lan-cluster:1 lan-cluster-udp:1 lan-cluster:1 lan-cluster:1 \
+             lan-cluster-udp:1 lan-cluster-udp:1 lan-cluster:1 lan-cluster:1 lan-cluster:2 \
+             lan-cluster-udp-shared:3 lan-cluster-udp:1 lan-local:1 lan-local-shared:1",
+            "drain:0+unplug:0@2387 roll-operator",
+        );
+    }
 }

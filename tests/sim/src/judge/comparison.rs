@@ -72,6 +72,11 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
             continue;
         }
 
+        // The guarantees state that a speaker moves the flows to a returned node's pod, if it hears of that pod late.
+        if service.is_udp && events.has_node_rules && protected.began_with_reconnecting_speaker {
+            continue;
+        }
+
         for connection in protected.connections.iter().filter(|connection| connection.service == number) {
             // The other run may boot that node too late for the cold start, or in an earlier step.
             if let (State::Reset { at }, Some(end)) = (connection.state, protected.delayed_cold_start_ends)
