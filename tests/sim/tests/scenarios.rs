@@ -798,4 +798,14 @@ mod long {
             "drain:0+unplug:0@2387 roll-operator",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn returned_node_leaves_an_address_to_an_owner_whose_pod_it_hears_of_late() {
+        replay(
+            1_303_511,
+            "nodes:5 servers:3 recommended cilium lan-local:2",
+            "roll-application+6s-unplug:2@2487 drain:1",
+        );
+    }
 }

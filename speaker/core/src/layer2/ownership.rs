@@ -10,6 +10,7 @@
 //! | preemption is off and no current owner is known | a member that answers keeps it |
 //! | preemption is off and this node had stopped answering | another member may have taken it since |
 //! | owners are unverified ([`Election::owners_unverified`]) | a member may answer that is unreachable, keeps addresses, or waits for this node's service proxy |
+//! | the owner of a `Local` address has no pod in this node's view, or only a new one | this node's view may be outdated |
 //!
 //! Otherwise it answers at once. A responder never probes for an address that it already answers for.
 //!
@@ -225,7 +226,9 @@ impl Ownership {
                 may_be_in_use: is_reported_in_use || (self.new_addresses.contains(address) && !is_preempted),
                 owner_unknown: view.configuration.settings.addresses_stay && owner.is_none() && !self.preempts,
                 owned_by_member: self.preempts || owner.is_some_and(|owner| *owner != view.node),
-                owners_unverified: owners_unverified || self.is_answered_without_pod(view, address),
+                owners_unverified: owners_unverified
+                    || self.is_answered_without_pod(view, address)
+                    || is_owned_by_member_with_new_pod(view, address),
             };
             self.states.change(address, |state| state.handle_elected(facts, now));
         }
@@ -332,6 +335,14 @@ impl Ownership {
     pub fn foreign_hosts(&self) -> BTreeMap<IpAddr, Mac> {
         self.states.unsettled().filter_map(|(address, state)| Some((address, state.foreign_host()?))).collect()
     }
+}
+
+/// Whether another node owns a `Local` address, and its pod is new in this node's view. After a pulled cable, the pod can
+/// be much older than that. If the owner counts it as new too, the owner hands the address over and answers no probe.
+fn is_owned_by_member_with_new_pod(view: &View, address: IpAddr) -> bool {
+    let Some(owner) = view.answering.get(&address) else { return false };
+    let Some(holding) = view.services.holding(address) else { return false };
+    *owner != view.node && holding.is_listed(owner, &view.arriving)
 }
 
 /// The address whose ownership an event is about.
