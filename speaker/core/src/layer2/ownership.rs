@@ -10,7 +10,7 @@
 //! | preemption is off and no current owner is known | a member that answers keeps it |
 //! | preemption is off and this node had stopped answering | another member may have taken it since |
 //! | owners are unverified ([`Election::owners_unverified`]) | a member may answer that is unreachable, keeps addresses, or waits for this node's service proxy |
-//! | the owner of a `Local` address has no pod in this node's view, or only a new one | this node's view may be outdated |
+//! | this node has just returned, and sees no steady pod on the owner of a `Local` address | its view may be outdated |
 //!
 //! Otherwise it answers at once. A responder never probes for an address that it already answers for.
 //!
@@ -38,10 +38,12 @@ use std::time::Instant;
 
 use super::election::{AddressDecision, Announcements};
 use super::responder::{Output, Take};
+use crate::eligibility::EndpointState;
 use crate::incremental::AddressSet;
 use crate::mac::Mac;
 use crate::membership::MembershipSnapshot;
 use crate::membership::message::Incarnation;
+use crate::nodes::{Deferral, Rank};
 use crate::view::{NodeName, View};
 
 mod cold_start;
@@ -228,7 +230,7 @@ impl Ownership {
                 owned_by_member: self.preempts || owner.is_some_and(|owner| *owner != view.node),
                 owners_unverified: owners_unverified
                     || self.is_answered_without_pod(view, address)
-                    || is_owned_by_member_with_new_pod(view, address),
+                    || may_misjudge_owner(view, address),
             };
             self.states.change(address, |state| state.handle_elected(facts, now));
         }
@@ -337,12 +339,14 @@ impl Ownership {
     }
 }
 
-/// Whether another node owns a `Local` address, and its pod is new in this node's view. After a pulled cable, the pod can
-/// be much older than that. If the owner counts it as new too, the owner hands the address over and answers no probe.
-fn is_owned_by_member_with_new_pod(view: &View, address: IpAddr) -> bool {
-    let Some(owner) = view.answering.get(&address) else { return false };
+/// Whether this node is in hold-down, and sees a new or terminating pod on the node that owns a `Local` address. A node
+/// that was cut off learns of pods late. An owner that sees the same hands the address over, and answers no probe.
+fn may_misjudge_owner(view: &View, address: IpAddr) -> bool {
+    let Some(owner) = view.answering.get(&address).filter(|owner| **owner != view.node) else { return false };
     let Some(holding) = view.services.holding(address) else { return false };
-    *owner != view.node && holding.is_listed(owner, &view.arriving)
+
+    let is_in_hold_down = view.node_state(&view.node).rank == Rank::Deferring(Deferral::HoldDown);
+    is_in_hold_down && holding.endpoint_state(owner, &view.arriving) != EndpointState::Steady
 }
 
 /// The address whose ownership an event is about.
