@@ -202,7 +202,10 @@ impl Judge {
         judge.note_exposure(cluster);
         // The step's open connections have entered these nodes, which may differ after the first tick.
         for (service, experience) in cluster.services.iter().zip(&mut judge.experiences) {
-            experience.entries.push(cluster.entry_nodes(service));
+            let entry_nodes = cluster.entry_nodes(service);
+            let is_cordoned = |node: &NodeId| cluster.api.nodes.get(node).is_some_and(|node| node.is_cordoned);
+            experience.began_on_cordoned_node = entry_nodes.iter().any(is_cordoned);
+            experience.entries.push(entry_nodes);
         }
         judge
     }

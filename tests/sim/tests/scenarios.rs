@@ -808,4 +808,14 @@ mod long {
             "roll-application+6s-unplug:2@2487 drain:1",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn address_leaves_a_cordoned_node_when_an_earlier_hold_down_ends() {
+        replay(
+            1_400_554,
+            "nodes:3 servers:0 production lan-local:2 lan-cluster:1 lan-cluster:3 lan-local-udp:3",
+            "cordon:2+long-unplug:1@139+long-power-cut:0@11350 commit:4950",
+        );
+    }
 }

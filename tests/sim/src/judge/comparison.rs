@@ -66,6 +66,7 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
             || resets_session
             || (looks_broken && may_lack_witness)
             || events.drained_node.is_some_and(has_entered)
+            || with.began_on_cordoned_node
             || without.entries.len() > 1
             || !without.lost.is_zero();
         if (had_to_move && (!events.has_node_rules || service.is_udp)) || service.workload == Workload::ApiServer {

@@ -36,6 +36,8 @@ pub(super) struct Experience {
     pub(super) has_partner: bool,
     /// Each list of nodes that its packets have entered, in order.
     pub(super) entries: Vec<Vec<NodeId>>,
+    /// Whether they entered a cordoned node when the step began.
+    pub(super) began_on_cordoned_node: bool,
 }
 
 impl Experience {
