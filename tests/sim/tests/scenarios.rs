@@ -818,4 +818,14 @@ mod long {
             "cordon:2+long-unplug:1@139+long-power-cut:0@11350 commit:4950",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn commit_waits_until_a_cordoned_node_has_booted() {
+        replay(
+            1_604_353,
+            "nodes:2 servers:1 recommended bfd routed-local:2",
+            "cordon:1 +8s-power-cut:1@764 commit:792",
+        );
+    }
 }

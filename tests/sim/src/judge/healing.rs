@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use crds::speaker::SessionState;
+use crds::speaker::{KubeProxyHealth, MemberRecord, SessionState};
 
 use super::new_connections::can_serve;
 use crate::model::node::{self, NodeId};
@@ -37,6 +37,9 @@ pub(crate) fn problem(world: &World) -> Option<String> {
     let is_lasting = |reason: &str| reason == "PodsNotAvoided" && cluster.layout.has_cilium();
     for (id, status) in &api.speakers {
         let is_draining = status.member.as_ref().is_none_or(|record| record.draining);
+        // A drained node has no warning for these.
+        let reports_fault =
+            |record: &MemberRecord| record.fault.is_some() || record.kube_proxy == KubeProxyHealth::Unhealthy;
         let mut sessions = status.bgp.iter().flat_map(|bgp| &bgp.sessions);
         let problem = if let Some(warning) = status.warnings.iter().find(|warning| !is_lasting(&warning.reason)) {
             &warning.reason
@@ -44,6 +47,8 @@ pub(crate) fn problem(world: &World) -> Option<String> {
             "an old configuration"
         } else if is_draining != api.nodes[id].is_cordoned {
             "a drain that its Node does not show"
+        } else if status.member.as_ref().is_some_and(reports_fault) {
+            "a fault in its record"
         } else if !is_draining && cluster.router.avoids(*id) {
             "GRACEFUL_SHUTDOWN"
         } else if sessions.any(|session| session.state != SessionState::Established) {
