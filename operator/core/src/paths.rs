@@ -5,7 +5,8 @@
 //! | none | no | `Failing` when it is blamed, a place is free, and another node works |
 //! | `Failing` | yes | `Pausing` when it is neither blamed nor silent |
 //! | `Pausing` | yes | `Returned` after its pause; `Failing` if it fails before |
-//! | `Absent` | yes | entered while its speaker is down, since a reboot proves no repair; none after an hour |
+//! | `Leaving` | yes | entered when its speaker goes down, since a reboot proves no repair; `Absent` after 5 s |
+//! | `Absent` | yes | `Returned` when another node needs its place; none after an hour |
 //! | `Returned` | no | `Failing` as above, with twice the pause; none after an hour |
 //!
 //! No time is stored, so a new leader starts each running pause again.
@@ -22,6 +23,9 @@ use crate::address::status::forwarding::Forwarding;
 /// The first pause is long enough for another speaker to take over the probes of a node, and to find a lasting fault
 /// again. The pause has a limit, because a pausing node fills a place that a failing one may need.
 const PAUSE: Backoff = Backoff { first: Duration::from_secs(20), longest: Duration::from_secs(320) };
+/// A node keeps its place for this long after its speaker has gone down. Probes through a working node can fail because
+/// they reach the dead node's pods, and the speakers need this time to withdraw that blame.
+const REPORT_LAG: Duration = Duration::from_secs(5);
 /// A node that has worked for this long starts with the first pause again.
 const MEMORY: Duration = Duration::from_secs(3600);
 /// One in this many nodes may be out, which limits what wrong blame can do.
@@ -31,6 +35,7 @@ const NODES_PER_PLACE: usize = 3;
 enum State {
     Failing,
     Pausing { until: Instant },
+    Leaving { until: Instant },
     Absent { forgotten_at: Instant },
     Returned { forgotten_at: Instant },
 }
@@ -75,9 +80,13 @@ impl Paths {
             entry.state = match entry.state {
                 State::Returned { forgotten_at } => return now < forgotten_at,
                 State::Absent { forgotten_at } if !live.contains_key(node) => return now < forgotten_at,
-                _ if !live.contains_key(node) => State::Absent { forgotten_at: now + MEMORY },
+                State::Leaving { until } if !live.contains_key(node) && now < until => entry.state,
+                State::Leaving { .. } if !live.contains_key(node) => State::Absent { forgotten_at: now + MEMORY },
+                _ if !live.contains_key(node) => State::Leaving { until: now + REPORT_LAG },
                 _ if live.get(node).is_some_and(|it| it.is_silent) => State::Failing,
-                State::Failing | State::Absent { .. } => State::Pausing { until: now + entry.pause },
+                State::Failing | State::Leaving { .. } | State::Absent { .. } => {
+                    State::Pausing { until: now + entry.pause }
+                }
                 State::Pausing { until } if now < until => entry.state,
                 State::Pausing { .. } => State::Returned { forgotten_at: now + MEMORY },
             };
@@ -115,8 +124,10 @@ impl Paths {
     fn find_place(&mut self, blamed: &Forwarding, live: &BTreeMap<String, Forwarding>, now: Instant) -> bool {
         let places = (live.len() / NODES_PER_PLACE).max(1);
         let out = self.0.iter_mut().filter(|(_, entry)| entry.is_out());
-        let (absent, present): (Vec<_>, Vec<_>) =
-            out.partition(|(node, _)| live.get(*node).is_none_or(|it| it.is_drained && !blamed.is_drained));
+        let (absent, present): (Vec<_>, Vec<_>) = out.partition(|(node, entry)| match live.get(*node) {
+            Some(forwarding) => forwarding.is_drained && !blamed.is_drained,
+            None => matches!(entry.state, State::Absent { .. }),
+        });
         let Some(spare) = places.checked_sub(present.len() + 1) else { return false };
         for (_, entry) in absent.into_iter().skip(spare) {
             entry.state = State::Returned { forgotten_at: now + MEMORY };
@@ -130,6 +141,7 @@ impl Paths {
         let deadlines = self.0.values().filter_map(|entry| match entry.state {
             State::Failing => None,
             State::Pausing { until: at }
+            | State::Leaving { until: at }
             | State::Absent { forgotten_at: at }
             | State::Returned { forgotten_at: at } => Some(at),
         });

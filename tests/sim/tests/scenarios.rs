@@ -828,4 +828,14 @@ mod long {
             "cordon:1 +8s-power-cut:1@764 commit:792",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn working_node_stays_in_when_a_dead_one_turns_not_ready() {
+        replay(
+            1_701_008,
+            "nodes:3 servers:3 recommended cilium-dsr routed-cluster:2",
+            "drain:0 +long-power-cut:2@5413",
+        );
+    }
 }

@@ -100,6 +100,15 @@ fn dead_or_drained_node_gives_up_its_place_when_another_needs_it() {
 }
 
 #[test]
+fn dead_node_keeps_its_place_until_the_blame_for_its_pods_can_end() {
+    for (later, out) in [("..X", "c"), ("B.X", "a")] {
+        let mut leader = Leader::new();
+        let steps = [(1, "..B"), (30, "B.B"), (4, "B.X"), (1, later)];
+        assert_eq!(steps.map(|(seconds, states)| leader.after(seconds, states)), ["c", "c", "c", out]);
+    }
+}
+
+#[test]
 fn waiting_node_gets_the_place_of_one_that_returns() {
     let mut leader = Leader::new();
     assert_eq!(["..B", "B..", "B.."].map(|states| leader.after(10, states)), ["c", "c", "a"]);
