@@ -43,7 +43,6 @@ use crate::incremental::AddressSet;
 use crate::mac::Mac;
 use crate::membership::MembershipSnapshot;
 use crate::membership::message::Incarnation;
-use crate::nodes::{Deferral, Rank};
 use crate::view::{NodeName, View};
 
 mod cold_start;
@@ -74,6 +73,7 @@ pub struct Ownership {
     inherited: Option<Arc<[IpAddr]>>,
     /// Whether membership has ever let this process answer.
     has_joined: bool,
+    is_in_hold_down: bool,
     /// Whether the owners were unverified in the last election.
     is_unverified: bool,
     /// When the owners last became unverified. This node may have missed announcements until then.
@@ -126,6 +126,7 @@ impl Ownership {
         is_verified: bool,
         now: Instant,
     ) -> bool {
+        self.is_in_hold_down = membership.is_some_and(|snapshot| snapshot.holding.is_some());
         let was_unverified = std::mem::replace(&mut self.is_unverified, !is_verified);
         if self.is_unverified && !was_unverified {
             self.unverified_at = Some(now);
@@ -230,7 +231,7 @@ impl Ownership {
                 owned_by_member: self.preempts || owner.is_some_and(|owner| *owner != view.node),
                 owners_unverified: owners_unverified
                     || self.is_answered_without_pod(view, address)
-                    || may_misjudge_owner(view, address),
+                    || self.may_misjudge_owner(view, address),
             };
             self.states.change(address, |state| state.handle_elected(facts, now));
         }
@@ -243,6 +244,18 @@ impl Ownership {
         let Some(holding) = view.services.holding(address) else { return false };
         let mut answering = view.live_nodes().filter(|(_, record)| record.macs().any(|own| own == mac));
         answering.any(|(node, _)| !holding.is_served_on(node.name))
+    }
+
+    /// Whether this node is in hold-down, and sees no steady pod on the node that owns a `Local` address. A node that was
+    /// cut off learns of pods late. An owner that sees the same hands the address over, and answers no probe.
+    fn may_misjudge_owner(&self, view: &View, address: IpAddr) -> bool {
+        if !self.is_in_hold_down {
+            return false;
+        }
+
+        let Some(owner) = view.answering.get(&address).filter(|owner| **owner != view.node) else { return false };
+        let Some(holding) = view.services.holding(address) else { return false };
+        !holding.is_served_on(owner) || holding.endpoint_state(owner, &view.arriving) != EndpointState::Steady
     }
 
     /// How this node takes an address that it was elected for. `is_moving` says whether the address comes from another
@@ -337,16 +350,6 @@ impl Ownership {
     pub fn foreign_hosts(&self) -> BTreeMap<IpAddr, Mac> {
         self.states.unsettled().filter_map(|(address, state)| Some((address, state.foreign_host()?))).collect()
     }
-}
-
-/// Whether this node is in hold-down, and sees a new or terminating pod on the node that owns a `Local` address. A node
-/// that was cut off learns of pods late. An owner that sees the same hands the address over, and answers no probe.
-fn may_misjudge_owner(view: &View, address: IpAddr) -> bool {
-    let Some(owner) = view.answering.get(&address).filter(|owner| **owner != view.node) else { return false };
-    let Some(holding) = view.services.holding(address) else { return false };
-
-    let is_in_hold_down = view.node_state(&view.node).rank == Rank::Deferring(Deferral::HoldDown);
-    is_in_hold_down && holding.endpoint_state(owner, &view.arriving) != EndpointState::Steady
 }
 
 /// The address whose ownership an event is about.
