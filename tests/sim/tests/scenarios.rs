@@ -838,4 +838,10 @@ mod long {
             "drain:0 +long-power-cut:2@5413",
         );
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn pod_that_turns_unready_as_the_only_server_stops_is_avoided() {
+        replay(1_902_419, "nodes:2 servers:1 production fast-routes routed-cluster:2", "overload:0+shutdown:0@3037");
+    }
 }

@@ -15,7 +15,7 @@ use ipnet::IpNet;
 use super::{Action, Chain, DataPath, Match, PortSet, Rule, StaleFlows, Table};
 use crate::bgp::Family;
 use crate::incremental::Tracker;
-use crate::nodes::failures::{FailedNodes, Failure};
+use crate::nodes::failures::FailedNodes;
 use crate::view::{NodeName, Port, PortName, Service, TrafficPolicy, View};
 
 /// How long kube-proxy may use a pod that has left its EndpointSlice. If its API server has died too, it gives up that
@@ -108,23 +108,23 @@ impl Choice {
         (next.differs_from_proxy() || !next.silent.is_empty()).then_some(next)
     }
 
-    /// Counts the unready pods of nodes that have just proved to hang as removed, and returns them. That proof takes a
-    /// second, so the operator can mark them first. kube-proxy misses that change if its API server is on the hung node.
-    fn add_marked_pods(
+    /// Counts the unready pods of nodes that have just failed as removed, and returns them. kube-proxy may have missed
+    /// that they turned unready, if its API server was on the failed node.
+    fn add_unready_pods(
         &mut self,
         service: &Service,
         (address, name): (IpAddr, PortName),
-        newly_hung: &BTreeSet<NodeName>,
+        newly_failed: &BTreeSet<NodeName>,
         now: Instant,
     ) -> Vec<SocketAddr> {
-        let mut marked = Vec::new();
+        let mut unready = Vec::new();
         for (pod, node) in service.backends.unready_pods(address, name) {
-            if node.is_some_and(|node| newly_hung.contains(node)) {
+            if node.is_some_and(|node| newly_failed.contains(node)) {
                 self.removed.entry(pod).or_insert(now + PROXY_LAG);
-                marked.push(pod);
+                unready.push(pod);
             }
         }
-        marked
+        unready
     }
 
     fn differs_from_proxy(&self) -> bool {
@@ -171,16 +171,14 @@ pub struct Avoidance {
     tracker: Tracker<FailedNodes>,
     choices: BTreeMap<IpAddr, BTreeMap<Port, Choice>>,
     stale: StaleFlows,
-    /// The nodes that were hung in the last call.
-    hung: BTreeSet<NodeName>,
+    failed_before: FailedNodes,
 }
 
 impl Avoidance {
     /// Evaluates the addresses that have changed since the last call.
     pub fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) {
-        let hung = failed.iter().filter(|(_, failure)| **failure == Failure::Hung).map(|(node, _)| node.clone());
-        let hung_before = std::mem::replace(&mut self.hung, hung.collect());
-        let newly_hung = &self.hung - &hung_before;
+        let newly_failed = self.newly_failed(failed);
+        self.failed_before.clone_from(failed);
 
         if failed.is_empty() && self.choices.is_empty() {
             self.tracker = Tracker::default();
@@ -192,15 +190,26 @@ impl Avoidance {
             for service in view.services.holders(address) {
                 for &(port, name) in &service.backends.ports {
                     let mut earlier = earlier.remove(&port).unwrap_or_default();
-                    let marked = earlier.add_marked_pods(service, (address, name), &newly_hung, now);
+                    let unready = earlier.add_unready_pods(service, (address, name), &newly_failed, now);
                     let Some(choice) = earlier.next(service, (address, name), failed, now) else { continue };
-                    let replaced = earlier.silent.keys().chain(&marked).filter(|pod| choice.removed.contains_key(pod));
+                    let replaced = earlier.silent.keys().chain(&unready).filter(|pod| choice.removed.contains_key(pod));
                     let stale = choice.avoided.difference(&earlier.avoided).chain(replaced);
                     self.stale.pods.extend(stale.map(|pod| (address, port, *pod)));
                     self.choices.entry(address).or_default().insert(port, choice);
                 }
             }
         }
+    }
+
+    /// The nodes whose failure is new since the last call, or has become more certain.
+    fn newly_failed(&self, failed: &FailedNodes) -> BTreeSet<NodeName> {
+        let mut nodes = BTreeSet::new();
+        for (node, failure) in failed {
+            if self.failed_before.get(node).is_none_or(|before| before < failure) {
+                nodes.insert(node.clone());
+            }
+        }
+        nodes
     }
 
     /// Adds the rules to the table of the family `inet`. Every new connection of the node passes them, so one lookup

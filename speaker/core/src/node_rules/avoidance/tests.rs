@@ -85,14 +85,17 @@ fn rules_follow_the_pods_until_kube_proxy_has_had_its_time() {
 }
 
 #[test]
-fn pod_that_was_marked_before_its_node_proved_to_hang_is_avoided_once() {
-    let mut world = World::new();
-    world.unready = vec![2];
-    assert_eq!(world.used(&[1], &[(2, Hung)]), [1]);
-    assert!(world.avoidance.take_stale_flows().contains(ADDRESS, Port::Udp(53), (pod(2), 5353).into(), true));
+fn pod_that_was_unready_before_its_node_failed_is_avoided_once() {
+    for failure in [Hung, Dead] {
+        let mut world = World::new();
+        world.unready = vec![2];
+        assert_eq!(world.used(&[1], &[(2, failure)]), [1]);
+        assert!(world.avoidance.take_stale_flows().contains(ADDRESS, Port::Udp(53), (pod(2), 5353).into(), true));
 
-    world.now += PROXY_LAG;
-    assert_eq!(world.table(&[1], &[(2, Hung)]), Table::default());
+        world.now += PROXY_LAG;
+        assert_eq!(world.table(&[1], &[(2, failure)]), Table::default());
+        assert_eq!(world.table(&[1], &[(2, Returning)]), Table::default());
+    }
 }
 
 #[test]
