@@ -136,13 +136,10 @@ async fn create(client: kube::Client, namespace: &'static str, stop: Arc<AtomicB
 }
 
 /// A request that is open while the API server is frozen runs into the server's own deadline, with an unknown result.
+/// The client then repeats it by itself. Each name is used once, so a conflict means that the first request has succeeded.
 async fn create_one(api: &Api<Service>, service: &Service) -> kube::Result<()> {
-    let create = async || api.create(&PostParams::default(), service).await.map(drop);
-    match create().await {
-        Err(kube::Error::Api(status)) if status.code == 504 => match create().await {
-            Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
-            repeated => repeated,
-        },
-        created => created,
+    match api.create(&PostParams::default(), service).await {
+        Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
+        created => created.map(drop),
     }
 }
