@@ -2,11 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use super::forecast::POD_START;
 use crate::model::Cluster;
 
 /// The model's last node is fit 10 s after its boot, and preempts for 4 s.
 const LENGTH: Duration = Duration::from_secs(14);
+/// The model's first speakers start within this time, after the control plane and the operator.
+const FIRST_SPEAKERS: Duration = Duration::from_secs(8);
 /// A speaker that starts within this time of all others takes part.
 const SAME_START: Duration = Duration::from_secs(30);
 
@@ -22,5 +23,5 @@ pub(super) fn delayed_end(cluster: &Cluster) -> Option<Instant> {
 
 fn last_late_boot(cluster: &Cluster) -> Option<Instant> {
     let boots = cluster.nodes.iter().filter_map(|node| node.booted_at);
-    boots.filter(|boot| cluster.epoch < *boot && *boot <= cluster.epoch + SAME_START + POD_START).max()
+    boots.filter(|boot| cluster.epoch < *boot && *boot <= cluster.epoch + FIRST_SPEAKERS + SAME_START).max()
 }

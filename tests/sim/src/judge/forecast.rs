@@ -17,7 +17,7 @@ use crate::model::{Cluster, Service, TICK, router};
 use crate::world::World;
 
 /// The model's kubelet starts a pod within this time.
-pub(super) const POD_START: Duration = Duration::from_secs(3);
+const POD_START: Duration = Duration::from_secs(3);
 
 pub(super) struct Prediction {
     node: NodeId,
