@@ -844,4 +844,14 @@ mod long {
     fn pod_that_turns_unready_as_the_only_server_stops_is_avoided() {
         replay(1_902_419, "nodes:2 servers:1 production fast-routes routed-cluster:2", "overload:0+shutdown:0@3037");
     }
+
+    #[test]
+    #[ignore = "slow without optimization; `make test-long` runs it"]
+    fn node_that_was_taken_out_of_a_new_cluster_does_not_preempt() {
+        replay(
+            2_200_301,
+            "nodes:3 servers:0 production lan-cluster:1 lan-cluster:1 lan-cluster-udp:2",
+            "+flush:0@8487 drain:1",
+        );
+    }
 }

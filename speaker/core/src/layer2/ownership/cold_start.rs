@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use crate::membership::MembershipSnapshot;
-use crate::view::View;
+use crate::view::{KubeProxy, View};
 
 /// The most seconds by which another speaker may be older. A rolling reboot takes longer from one node to the next.
 const SAME_START: u64 = 30;
@@ -49,8 +49,17 @@ impl ColdStart {
             (Self::New, _) => *self = Self::Possible { until: now + FIT_TIMEOUT, fit_since: None },
             (Self::Possible { until, fit_since }, Some(_)) if is_verified => {
                 let own = view.node_state(&view.node);
+
+                // A node that has worked must not preempt again after a fault, because the addresses have clients by then.
+                let has_preempted = fit_since.is_some_and(|since| since + PREEMPTION <= now);
+                let has_proxy = own.record.is_some_and(|record| record.kube_proxy == KubeProxy::Healthy);
+                if (has_preempted && has_proxy) || own.is_taken_out() {
+                    *self = Self::Over;
+                    return false;
+                }
+
+                // A node without a service proxy counts as fit until that of another node has started, so it starts again.
                 let is_due = now < *until && lead.is_some() && own.is_fit();
-                // A node without a service proxy counts as fit until that of another node has started.
                 *fit_since = fit_since.filter(|_| !own.reports_fault()).or(is_due.then_some(now));
                 return self.preempts_until() > Some(now);
             }

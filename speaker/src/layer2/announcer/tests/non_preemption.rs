@@ -111,6 +111,21 @@ async fn node_preempts_only_once_after_a_cold_start() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn node_preempts_again_after_a_fault_only_if_it_had_no_service_proxy() {
+    for (kube_proxy, expected) in [(KubeProxy::Unknown, Some(Take::AtOnce)), (KubeProxy::Healthy, None)] {
+        let (world, address) = owned_by_member().await;
+        let record = |kube_proxy| MemberRecord { kube_proxy, ..world.own_record() };
+        assert_eq!(world.take_with(1, record(kube_proxy), address).await, Some(Take::AtOnce));
+        time::sleep(Duration::from_secs(5)).await;
+
+        assert_eq!(world.take_with(1, record(KubeProxy::Unhealthy), address).await, None);
+        world.event(Output::HandedOver { address, to: Some(MEMBER) }).await;
+        time::sleep(A_MOMENT).await;
+        assert_eq!(world.take_with(1, record(KubeProxy::Healthy), address).await, expected, "{kube_proxy:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn rollout_just_after_a_return_is_no_cold_start() {
     let (world, address) = owned_by_member().await;
     assert_eq!(world.take_as(100, true, address).await, None);
