@@ -165,7 +165,12 @@ impl Allowance {
                     && events.profile != Profile::None
                     && cluster.api.endpoints(service.workload).iter().all(|pod| Some(pod.node) == fault.victim);
                 let is_last_resort = self.possible_nodes == 0 || are_others_drained || has_all_pods;
-                (is_unnoticed || is_last_resort) && lagging.any(|node| Some(node) == fault.victim)
+
+                // A drained node leaves the route to the returned one, whose speaker may have missed the same change.
+                let awaits_victim = are_others_drained
+                    && self.entry_nodes.is_empty()
+                    && fault.victim.is_some_and(|node| cluster.proxy_lags(node, service));
+                awaits_victim || ((is_unnoticed || is_last_resort) && lagging.any(|node| Some(node) == fault.victim))
             }
             Fault::PowerCut(_)
             | Fault::Shutdown(_)
