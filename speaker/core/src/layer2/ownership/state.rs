@@ -232,6 +232,11 @@ impl State {
         self.yielded.map(|yielded| owned_by(yielded.to, yielded.reason())).or(probed)
     }
 
+    /// Whether this node is the owner, and has not left the address to a member that announced it too.
+    pub(super) fn is_answered_here(&self) -> bool {
+        matches!(self.owner, Owner::Local(_)) && self.yielded.is_none()
+    }
+
     pub(super) fn has_long_yielded(&self) -> bool {
         self.yielded.is_some_and(|yielded| yielded.is_lasting)
     }

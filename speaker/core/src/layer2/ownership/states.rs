@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Instant;
 
-use super::state::{Owner, State};
+use super::state::State;
 use crate::incremental::AddressSet;
 use crate::mac::Mac;
 
@@ -55,7 +55,7 @@ impl States {
     fn store(&mut self, address: IpAddr, mut before: State, state: State) {
         before.timeout().inspect(|at| _ = self.timeouts.remove(&(*at, address)));
         self.timeouts.extend(state.timeout().map(|at| (at, address)));
-        self.owned.include(address, matches!(state.owner, Owner::Local(_)));
+        self.owned.include(address, state.is_answered_here());
         self.unsettled.include(address, state.overrides_election() || state.foreign_host().is_some());
         self.owner_expiry = self.owner_expiry.into_iter().chain(state.owner.expires_at()).min();
         // Every owner repeats its announcements, and that only moves its expiry.
