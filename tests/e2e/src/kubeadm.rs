@@ -109,6 +109,8 @@ impl<'lab> Cluster<'lab> {
     fn register(&self, machine: &Machine) -> Result<()> {
         let pods = machine.host().pods().context("the machine is no node")?;
         let patch = json!({"spec": {"podCIDR": pods.ipv4(), "podCIDRs": [pods.ipv4(), pods.ipv6()]}}).to_string();
+        // `kubeadm join` can end before the kubelet has created its Node.
+        self.kubectl.run(&["wait", "node", machine.name(), "--for=create", "--timeout=2m"])?;
         self.kubectl.run(&["patch", "node", machine.name(), "--patch", &patch])?;
         self.kubectl.run(&["wait", "node", machine.name(), "--for=condition=Ready", "--timeout=2m"]).map(drop)
     }
