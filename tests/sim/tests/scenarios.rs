@@ -858,10 +858,6 @@ mod long {
     #[test]
     #[ignore = "slow without optimization; `make test-long` runs it"]
     fn new_speaker_inherits_no_address_that_its_predecessor_had_yielded() {
-        replay(
-            2_400_291,
-            "nodes:3 servers:1 recommended cilium lan-local:3 lan-cluster:1",
-            "roll-speakers",
-        );
+        replay(2_400_291, "nodes:3 servers:1 recommended cilium lan-local:3 lan-cluster:1", "roll-speakers");
     }
 }

@@ -6,7 +6,7 @@ use steps::limits::FAILOVER;
 use steps::{Fault, Operation, SHUTDOWN_LENGTH};
 
 use super::new_connections::JOIN;
-use super::{Check, Events, Experience, Finding, ScheduledFault};
+use super::{Check, Events, Experience, Finding, ScheduledFault, cold_start};
 use crate::layout::Profile;
 use crate::model::Cluster;
 use crate::model::clients::{Connection, GIVE_UP, State};
@@ -140,7 +140,12 @@ fn stays_with_its_pod(connection: &Connection, experience: &Experience, events: 
         | Fault::FrozenApi
         | Fault::RouterRestart => fault.victim != Some(node),
     });
-    has_affinity && pod_remains && is_only_pod && connection.first_node == node && is_spared
+
+    // Two nodes of a new cluster may take an address at once. Either can keep it, before the step has done anything.
+    let [entry_nodes, _] = &experience.exposure;
+    let was_shared_out =
+        events.operation.is_none() && cluster.step_began <= cold_start::end(cluster) && *entry_nodes != [node];
+    has_affinity && pod_remains && is_only_pod && connection.first_node == node && is_spared && !was_shared_out
 }
 
 pub(super) fn promise(connection: &Connection, experience: &Experience, events: &Events) -> Promise {
