@@ -262,6 +262,8 @@ impl Allowance {
             Fault::FrozenApi if service.workload == Workload::ApiServer && events.stopped_node.is_some() => {
                 fault.until + FAILOVER
             }
+            // No server answers a request, so it makes no difference whether the owner's server accepts the connection.
+            Fault::FrozenApi if service.workload == Workload::ApiServer => fault.until,
             Fault::OtherAnnouncer(_) | Fault::RouterRestart | Fault::SlowApi | Fault::FrozenApi => fault.from,
         }
     }
