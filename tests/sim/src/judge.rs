@@ -84,6 +84,9 @@ struct Events {
     overloaded_node: Option<NodeId>,
     /// Whether the fault can keep an overloaded pod ready: it freezes the API server, or stops a controller manager.
     may_hide_overload: bool,
+    /// Whether a frozen API server has kept a service proxy on an earlier pod of a `Local` Service. The probes of that
+    /// Service then blame its node.
+    has_misled_probes: bool,
     fault: Option<ScheduledFault>,
 }
 
@@ -193,6 +196,7 @@ impl Judge {
                 stopped_node: step.stopped_node().map(node),
                 overloaded_node,
                 may_hide_overload: judge.faults.iter().any(stalls_control_plane),
+                has_misled_probes: false,
                 fault: judge.faults.first().copied(),
             });
         }
@@ -227,6 +231,10 @@ impl Judge {
         }
         if paths_have_changed && self.faults.first().is_some_and(|fault| cluster.now <= fault.from) {
             self.note_exposure(cluster);
+        }
+
+        if paths_have_changed && let Some(events) = &mut self.events {
+            events.has_misled_probes |= misleads_probes(cluster, events);
         }
 
         if let (Some(events), None) = (&self.events, &self.finding) {
@@ -315,4 +323,15 @@ impl Judge {
             self.traced[number] = line;
         }
     }
+}
+
+/// See [`Events::has_misled_probes`].
+fn misleads_probes(cluster: &Cluster, events: &Events) -> bool {
+    let Some(fault) = events.fault.filter(|fault| fault.injection.fault == Fault::FrozenApi) else { return false };
+    if !(fault.from + limits::FAILOVER..fault.until).contains(&cluster.now) {
+        return false;
+    }
+
+    let mut probed = cluster.services.iter().filter(|service| service.is_local && !service.is_udp);
+    probed.any(|service| cluster.api.nodes.keys().any(|node| cluster.proxy_lags(*node, service)))
 }

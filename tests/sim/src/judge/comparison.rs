@@ -64,7 +64,7 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         let resets_session = service.is_routed && matches!(events.operation, Some(Operation::Mistake(_)));
         let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))
             || resets_session
-            || (looks_broken && may_lack_witness)
+            || ((looks_broken || events.has_misled_probes) && may_lack_witness)
             || events.drained_node.is_some_and(has_entered)
             || with.began_on_cordoned_node
             || without.entries.len() > 1

@@ -129,6 +129,7 @@ fn stays_with_its_pod(connection: &Connection, experience: &Experience, events: 
     let is_only_pod = experience.listed_nodes.iter().eq([&node]) && events.overloaded_node != Some(node);
     let is_spared = events.fault.is_none_or(|fault| match fault.injection.fault {
         Fault::OtherAnnouncer(_) => false,
+        Fault::FrozenApi if events.has_misled_probes => false,
         Fault::Unplug(_) | Fault::Hang(_) if fault.injection.is_short() => true,
         Fault::PowerCut(_)
         | Fault::Shutdown(_)
