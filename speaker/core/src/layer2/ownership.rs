@@ -247,7 +247,8 @@ impl Ownership {
     }
 
     /// Whether this node is in hold-down, and sees no steady pod on the node that owns a `Local` address. A node that was
-    /// cut off learns of pods late. An owner that sees the same hands the address over, and answers no probe.
+    /// cut off learns of pods late. If the owner's pod is really gone or unsteady, the owner hands the address over,
+    /// and answers no probe.
     fn may_misjudge_owner(&self, view: &View, address: IpAddr) -> bool {
         if !self.is_in_hold_down {
             return false;

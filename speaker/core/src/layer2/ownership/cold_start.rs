@@ -58,7 +58,8 @@ impl ColdStart {
                     return false;
                 }
 
-                // A node without a service proxy counts as fit until that of another node has started, so it starts again.
+                // A node without a service proxy counts as fit until that of another node has started. It then
+                // preempts again once its own proxy works.
                 let is_due = now < *until && lead.is_some() && own.is_fit();
                 *fit_since = fit_since.filter(|_| !own.reports_fault()).or(is_due.then_some(now));
                 return self.preempts_until() > Some(now);
