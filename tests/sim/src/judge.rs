@@ -238,7 +238,7 @@ impl Judge {
         }
 
         if let (Some(events), None) = (&self.events, &self.finding) {
-            self.prediction = self.prediction.take().or_else(|| forecast::Prediction::of_death(cluster, events));
+            self.prediction = self.prediction.take().or_else(|| forecast::Prediction::of_death(world, events));
             let exceeded = self.prediction.as_mut().and_then(|prediction| prediction.check(world));
             self.finding = exceeded.or_else(|| inner_clients::check(cluster, events));
             if let Some(finding) = &self.finding {

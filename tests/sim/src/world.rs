@@ -141,6 +141,10 @@ impl World {
         self.speakers.iter().any(|speaker| cluster.api.answers(speaker.node) && speaker.awaits_watches(cluster.now))
     }
 
+    pub(crate) fn has_node_in_hold_down(&self) -> bool {
+        self.speakers.iter().any(Process::is_in_hold_down)
+    }
+
     /// Ends the hang of a node's processes.
     pub(crate) fn resume(&mut self, node: NodeId, gap: Duration) {
         self.cluster.nodes[node].is_hung = false;

@@ -36,8 +36,15 @@ impl Prediction {
     }
 
     /// Returns the prediction in the tick before the death.
-    pub(super) fn of_death(cluster: &Cluster, events: &Events) -> Option<Self> {
+    pub(super) fn of_death(world: &World, events: &Events) -> Option<Self> {
+        let cluster = &world.cluster;
         let (fault, node) = events.plain_death()?;
+
+        // The forecast is for a healthy cluster. A node in hold-down gives up its routes when it loses the API server.
+        if cluster.nodes[node].is_server && world.has_node_in_hold_down() {
+            return None;
+        }
+
         let is_next = (cluster.now..cluster.now + TICK).contains(&fault.from);
         is_next.then(|| Self { from: fault.from, until: Some(fault.until), ..Self::new(cluster, Event::Death, node) })
     }

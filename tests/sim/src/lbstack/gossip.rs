@@ -64,6 +64,10 @@ pub(super) struct Gossip {
 }
 
 impl Process {
+    pub(crate) fn is_in_hold_down(&self) -> bool {
+        self.gossip.published.as_ref().is_some_and(|snapshot| snapshot.holding.is_some())
+    }
+
     pub(crate) fn gossip_timeout(&self, clock: &GossipClock) -> Option<Instant> {
         clock.when(self.gossip.due?)
     }
@@ -170,8 +174,7 @@ impl Process {
         let has_new_snapshot = snapshot.is_some_and(|snapshot| self.publish(snapshot, around));
 
         // A hold-down must end on time.
-        let is_holding = self.gossip.published.as_ref().is_some_and(|snapshot| snapshot.holding.is_some());
-        if has_new_snapshot || is_holding {
+        if has_new_snapshot || self.is_in_hold_down() {
             around.gossip_clock.run_for(AFTER_CHANGE, now);
         }
         has_new_med || has_new_snapshot
@@ -184,7 +187,7 @@ impl Process {
             return false;
         }
 
-        let was_holding = self.gossip.published.as_ref().is_some_and(|known| known.holding.is_some());
+        let was_holding = self.is_in_hold_down();
         if was_holding != snapshot.holding.is_some() {
             trace!(
                 around.cluster,
