@@ -82,8 +82,8 @@ struct Events {
     drained_node: Option<NodeId>,
     stopped_node: Option<NodeId>,
     overloaded_node: Option<NodeId>,
-    /// Whether the fault can keep an overloaded pod ready: it freezes the API server, or stops a controller manager.
-    may_hide_overload: bool,
+    /// Whether the fault freezes the API server, or stops a server.
+    stalls_control_plane: bool,
     /// Whether a frozen API server has kept a service proxy on an earlier pod of a `Local` Service. The probes of that
     /// Service then blame its node.
     has_misled_probes: bool,
@@ -106,6 +106,7 @@ pub(crate) struct Outcome {
     operation_time: Duration,
     reboots_server: bool,
     began_with_reconnecting_speaker: bool,
+    began_in_hold_down: bool,
     delayed_cold_start_ends: Option<Instant>,
     services: Vec<Service>,
     experiences: Vec<Experience>,
@@ -125,6 +126,7 @@ pub(crate) struct Judge {
     started_at: Instant,
     operation_time: Duration,
     began_with_reconnecting_speaker: bool,
+    began_in_hold_down: bool,
     /// `None` if only the healing is checked.
     events: Option<Events>,
     finding: Option<Finding>,
@@ -146,6 +148,7 @@ impl Judge {
             started_at: cluster.now,
             operation_time: Duration::ZERO,
             began_with_reconnecting_speaker: false,
+            began_in_hold_down: false,
             events: None,
             finding: None,
             experiences: vec![Experience::default(); services],
@@ -195,7 +198,7 @@ impl Judge {
                 drained_node,
                 stopped_node: step.stopped_node().map(node),
                 overloaded_node,
-                may_hide_overload: judge.faults.iter().any(stalls_control_plane),
+                stalls_control_plane: judge.faults.iter().any(stalls_control_plane),
                 has_misled_probes: false,
                 fault: judge.faults.first().copied(),
             });
@@ -228,6 +231,7 @@ impl Judge {
         let cluster = &world.cluster;
         if cluster.now <= self.started_at + TICK {
             self.began_with_reconnecting_speaker = world.has_reconnecting_speaker();
+            self.began_in_hold_down = world.has_node_in_hold_down();
         }
         if paths_have_changed && self.faults.first().is_some_and(|fault| cluster.now <= fault.from) {
             self.note_exposure(cluster);
@@ -295,6 +299,7 @@ impl Judge {
             operation_time: self.operation_time,
             reboots_server: self.trouble.reboots_server,
             began_with_reconnecting_speaker: self.began_with_reconnecting_speaker,
+            began_in_hold_down: self.began_in_hold_down,
             delayed_cold_start_ends: cold_start::delayed_end(&world.cluster),
             services: world.cluster.services.clone(),
             experiences: self.experiences.clone(),

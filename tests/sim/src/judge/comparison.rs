@@ -59,11 +59,14 @@ pub(crate) fn harm(protected: &Outcome, control: &Outcome) -> Option<Finding> {
         let may_lack_witness = events.has_cilium || service.is_udp;
         let looks_broken = events.overloaded_node.is_some_and(has_entered)
             && protected.services[0].is_local
-            && events.may_hide_overload;
+            && events.stalls_control_plane;
         // A staged rollout tries a mistake on one session. Without heartbeats, it may wait for a dead node instead.
         let resets_session = service.is_routed && matches!(events.operation, Some(Operation::Mistake(_)));
+        // A node in hold-down that loses the API server assumes that it was cut off, and lets the router prefer others.
+        let yields_routes = service.is_routed && protected.began_in_hold_down && events.stalls_control_plane;
         let had_to_move = events.fault.is_some_and(|fault| moves_all(fault.injection.fault))
             || resets_session
+            || yields_routes
             || ((looks_broken || events.has_misled_probes) && may_lack_witness)
             || events.drained_node.is_some_and(has_entered)
             || with.began_on_cordoned_node

@@ -73,7 +73,7 @@ pub(super) fn check(
             matches!(fault.injection.fault, Fault::Firewall(_)) && fault.injection.length >= GIVE_UP
         });
     // The probes blame the node of an overloaded `Local` pod that stays ready.
-    let looks_broken = events.may_hide_overload
+    let looks_broken = events.stalls_control_plane
         && events.overloaded_node == Some(connection.first_node)
         && cluster.services[connection.service].is_local;
 
