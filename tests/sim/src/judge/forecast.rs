@@ -39,14 +39,16 @@ impl Prediction {
     pub(super) fn of_death(world: &World, events: &Events) -> Option<Self> {
         let cluster = &world.cluster;
         let (fault, node) = events.plain_death()?;
+        if !(cluster.now..cluster.now + TICK).contains(&fault.from) {
+            return None;
+        }
 
         // The forecast is for a healthy cluster. A node in hold-down gives up its routes when it loses the API server.
         if cluster.nodes[node].is_server && world.has_node_in_hold_down() {
             return None;
         }
 
-        let is_next = (cluster.now..cluster.now + TICK).contains(&fault.from);
-        is_next.then(|| Self { from: fault.from, until: Some(fault.until), ..Self::new(cluster, Event::Death, node) })
+        Some(Self { from: fault.from, until: Some(fault.until), ..Self::new(cluster, Event::Death, node) })
     }
 
     fn new(cluster: &Cluster, event: Event, node: NodeId) -> Self {
