@@ -70,6 +70,7 @@ pub(crate) struct Layer2 {
     pub(crate) membership: MembershipThread,
     pub(crate) members: watch::Receiver<MembershipState>,
     pub(crate) inherited: watch::Receiver<Inheritance>,
+    pub(crate) handed_over: watch::Receiver<bool>,
     pub(crate) decisions: watch::Receiver<Arc<Decision>>,
     pub(crate) passes: Passes,
     /// True once a leaving node has released all its addresses.
@@ -86,6 +87,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
         beats: outputs.beats.subscribe(),
         state: watch::Sender::default(),
         inherited: watch::Sender::default(),
+        handed_over: watch::Sender::default(),
         answered: outputs.answered.subscribe(),
         history: outputs.history.subscribe(),
         med_counter: setup.med_counter,
@@ -98,6 +100,7 @@ pub(crate) fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup) -> anyho
         events,
         members: channels.state.subscribe(),
         inherited: channels.inherited.subscribe(),
+        handed_over: channels.handed_over.subscribe(),
         membership: MembershipThread::start(tasks, args, channels, setup.membership_metrics)?,
         decisions: outputs.decisions.subscribe(),
         passes: outputs.passes.subscribe(),

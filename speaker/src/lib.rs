@@ -129,12 +129,12 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
         routes_ready,
         rules_ready,
     };
-    let Protocols { mut event_loop, membership, bgp, drain, decisions, released, rules, probe_results } =
+    let Protocols { mut event_loop, membership, bgp, drain, decisions, released, handed_over, rules, probe_results } =
         protocols::start(&mut tasks, args, setup).await?;
 
     // Reports.
     let writer = status_writer(args, client, &metrics).with_node_rules(rules).with_probe_results(probe_results);
-    tasks.spawn(writer.run(own, decisions.clone(), bgp.reports.clone()));
+    tasks.spawn(writer.run(own, decisions.clone(), bgp.reports.clone(), handed_over));
     metrics::register_announcements(registry.registry(), decisions.clone(), bgp.reports.clone());
     let endpoints = Endpoints::new(registry, health).with(status::http::router(decisions, bgp.reports.clone()));
     if args.metrics_port != 0 {

@@ -76,6 +76,8 @@ pub(crate) struct Channels {
     pub(crate) beats: watch::Receiver<Instant>,
     pub(crate) state: watch::Sender<MembershipState>,
     pub(crate) inherited: watch::Sender<Inheritance>,
+    /// True while a newer speaker on this node runs membership. `state` gets no updates meanwhile.
+    pub(crate) handed_over: watch::Sender<bool>,
     /// The addresses that this speaker answers for.
     pub(crate) answered: watch::Receiver<AddressSet>,
     pub(crate) history: watch::Receiver<NodeHistory>,
@@ -109,10 +111,12 @@ impl Driver {
                 Ended::HandedOver(successor) => successor,
             };
             tracing::info!("handed membership over to a new speaker on this node");
+            self.channels.handed_over.send_replace(true);
             tokio::select! {
                 () = stop.cancelled() => return,
                 () = successor.closed() => tracing::warn!("the new speaker has exited; resuming membership"),
             }
+            self.channels.handed_over.send_replace(false);
         }
     }
 

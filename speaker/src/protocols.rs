@@ -45,6 +45,8 @@ pub(crate) struct Protocols {
     pub(crate) decisions: watch::Receiver<Arc<Decision>>,
     /// True once a leaving node has released all its addresses.
     pub(crate) released: watch::Receiver<bool>,
+    /// True while a newer speaker on this node runs membership.
+    pub(crate) handed_over: watch::Receiver<bool>,
     pub(crate) rules: node_rules::Outputs,
     pub(crate) probe_results: reachability::Results,
 }
@@ -120,6 +122,7 @@ pub(crate) async fn start(tasks: &mut JoinSet<()>, args: &Args, setup: Setup<'_>
         drain,
         decisions: layer2.decisions,
         released: layer2.released,
+        handed_over: layer2.handed_over,
         rules,
         probe_results,
     })

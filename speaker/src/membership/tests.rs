@@ -19,6 +19,7 @@ struct Node {
     input: watch::Sender<Option<Arc<MembershipInput>>>,
     beats: watch::Sender<Instant>,
     state: watch::Receiver<MembershipState>,
+    handed_over: watch::Receiver<bool>,
     med_counter: SharedCounter,
     stop: CancellationToken,
     task: tokio::task::JoinHandle<()>,
@@ -86,6 +87,7 @@ fn start_with<F: Future<Output = ()> + Send + 'static>(
     // Nothing hangs in an hour of a slow machine, either.
     let (beats, beats_out) = watch::channel(Instant::now() + Duration::from_secs(3_600));
     let (state_in, state) = watch::channel(MembershipState::Starting);
+    let (handed_over_in, handed_over) = watch::channel(false);
     let stop = CancellationToken::new();
     let med_counter = SharedCounter::new(MedCounter(0));
     let mut registry = Registry::default();
@@ -103,6 +105,7 @@ fn start_with<F: Future<Output = ()> + Send + 'static>(
             beats: beats_out,
             state: state_in,
             inherited: watch::Sender::default(),
+            handed_over: handed_over_in,
             history: watch::Sender::default().subscribe(),
             answered: watch::channel([].into()).1,
             med_counter: med_counter.clone(),
@@ -110,7 +113,7 @@ fn start_with<F: Future<Output = ()> + Send + 'static>(
             superseded: CancellationToken::new(),
         },
     };
-    Node { input: input_in, beats, state, med_counter, stop, task: tokio::spawn(run(driver, registry)) }
+    Node { input: input_in, beats, state, handed_over, med_counter, stop, task: tokio::spawn(run(driver, registry)) }
 }
 
 async fn lo_is_up() {
@@ -210,10 +213,12 @@ fn a_newer_speaker_of_a_node_takes_over_unnoticed_and_the_older_one_returns_when
         wait(&mut new, |snapshot| count(snapshot, &alive) == 1 && snapshot.silent_on.is_empty()).await;
         time::sleep(Duration::from_secs(1)).await;
         assert!(!old.task.is_finished(), "it waits whether the new one lives");
+        assert!(*old.handed_over.borrow());
         new.task.abort();
         // The older one speaks again before anybody has called the node dead.
         time::sleep(Duration::from_secs(1)).await;
         assert!(!watcher.is_finished(), "{:?}", watcher.await);
+        assert!(!*old.handed_over.borrow());
         // A leaving node sets `draining` first; otherwise the last remaining node could not tell that it is dead.
         let leaving = input(Subnet::V4, 2);
         let facts = MemberRecord { draining: true, ..leaving.facts };

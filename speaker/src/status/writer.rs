@@ -107,16 +107,23 @@ impl Writer {
         Self { probe_results, ..self }
     }
 
-    /// Writes for as long as the process runs.
+    /// Writes for as long as the process runs, except while membership is `handed_over`. This speaker then hears of no
+    /// death, and would overwrite the new speaker's report of it.
     pub(crate) async fn run(
         mut self,
         mut own: OwnSpeakers,
         mut decisions: watch::Receiver<Arc<Decision>>,
         mut reports: Reports,
+        mut handed_over: watch::Receiver<bool>,
     ) {
         let mut wait = RETRY.first;
         let mut failing = false;
         loop {
+            // The channel closes when membership stops. Its last value still counts.
+            if handed_over.wait_for(|handed_over| !handed_over).await.is_err() {
+                return;
+            }
+
             let decision = Arc::clone(&decisions.borrow_and_update());
             let report = reports.borrow_and_update().clone();
             let object = own.borrow_and_update().clone();

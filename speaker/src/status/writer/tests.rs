@@ -123,6 +123,25 @@ async fn nothing_is_written_before_anything_is_known() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn speaker_that_has_handed_over_writes_nothing_until_it_resumes() {
+    let mut world = World::start();
+    world.handed_over.send_replace(true);
+    world.decide(|decision| decision.configuration = Some(1));
+    assert_eq!(world.requests_within(Duration::from_secs(60)).await, []);
+
+    world.handed_over.send_replace(false);
+    assert_eq!(world.writes_within(Duration::from_secs(1)).await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn writes_continue_after_membership_has_stopped() {
+    let mut world = World::start();
+    world.handed_over = watch::Sender::default();
+    world.decide(|decision| decision.configuration = Some(1));
+    assert_eq!(world.writes_within(Duration::from_secs(1)).await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn failed_write_is_retried_and_counted() {
     let mut world = World::start();
     world.server.lock().unwrap().refuse = 2;
@@ -307,6 +326,7 @@ struct World {
     own: watch::Sender<Option<Arc<PublishedSpeaker>>>,
     decision: Decision,
     decisions: watch::Sender<Arc<Decision>>,
+    handed_over: watch::Sender<bool>,
     metrics: StatusMetrics,
 }
 
@@ -341,9 +361,10 @@ impl World {
         let writer = Self::writer(&server, &metrics);
         let (decisions, decided) = watch::channel(Arc::new(Decision::nothing("a".into())));
         let own = watch::Sender::new(Some(Arc::new(own(1))));
-        tokio::spawn(writer.run(own.subscribe(), decided, watch::channel(None).1));
+        let handed_over = watch::Sender::new(false);
+        tokio::spawn(writer.run(own.subscribe(), decided, watch::channel(None).1, handed_over.subscribe()));
         let decision = Decision { informed: true, record: record_of(&link(1)), ..Decision::nothing("a".into()) };
-        Self { server, own, decision, decisions, metrics }
+        Self { server, own, decision, decisions, handed_over, metrics }
     }
 
     fn writer(server: &Arc<Mutex<Server>>, metrics: &StatusMetrics) -> Writer {
