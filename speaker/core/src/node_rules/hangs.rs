@@ -126,13 +126,13 @@ impl Hangs {
     /// Takes the connections that a round has listed, and those of their pods that have ignored its SYN.
     pub fn handle_round(&mut self, listed: &[(Connection, Progress)], silent: &BTreeSet<SocketAddr>) {
         let earlier = std::mem::take(&mut self.silent_rounds);
-        for (connection, _) in listed {
-            if silent.contains(&connection.pod) {
-                let rounds = earlier.get(&connection.pod).copied().unwrap_or(0);
-                self.silent_rounds.insert(connection.pod, rounds.saturating_add(1));
-            }
+        let connections = listed.iter().map(|(connection, _)| *connection);
+        let unanswered: Vec<_> = connections.filter(|connection| silent.contains(&connection.pod)).collect();
+        for connection in &unanswered {
+            let rounds = earlier.get(&connection.pod).copied().unwrap_or(0);
+            self.silent_rounds.insert(connection.pod, rounds.saturating_add(1));
         }
-        self.finder.handle_silent_pods(&self.silent_rounds.keys().map(SocketAddr::ip).collect());
+        self.finder.handle_silent_pods(&unanswered);
         self.is_round_due = !listed.is_empty();
     }
 

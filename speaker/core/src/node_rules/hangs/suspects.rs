@@ -1,8 +1,11 @@
-//! Picks the pods whose connections may be ended. Unless this node is taken out, all three conditions must hold:
+//! Picks the pods whose connections may be ended. After the failure of another node, all three conditions must hold:
 //!
 //! 1. The pod was on a node when that node failed. A silent pod on a healthy node is only overloaded.
 //! 2. The failure began at least the [`GRACE_PERIOD`] ago.
 //! 3. The client gains by a reset: a new connection would reach a pod, or Kubernetes has given this one up.
+//!
+//! While this node is taken out, it suspects all pods. It may drop their FINs meanwhile, so at its return it suspects
+//! each pod that has left its EndpointSlices.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,7 +14,7 @@ use std::time::{Duration, Instant};
 use super::Connection;
 use crate::incremental::Tracker;
 use crate::nodes::failures::{FailedNodes, Failure};
-use crate::view::{NodeName, OwnPods, View};
+use crate::view::{NodeName, OwnPods, Services, View};
 
 /// An outage of this length ends no connection. It covers a renegotiated link or a paused virtual machine.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
@@ -39,6 +42,8 @@ pub struct Suspects {
     /// By the Service's address, and then by the pod's.
     pods: BTreeMap<IpAddr, BTreeMap<IpAddr, Suspicion>>,
     is_own_node_taken_out: bool,
+    /// Set when this node returns from a take-out. Each pod that these Services do not list is a suspect.
+    services_at_return: Option<Services>,
 }
 
 impl Suspects {
@@ -52,7 +57,15 @@ impl Suspects {
         if self.is_own_node_taken_out {
             return Some(Suspicion::NotForwarded);
         }
+        if self.may_have_lost_fin(connection) {
+            return Some(Suspicion::PodGone);
+        }
         self.pods.get(&connection.service.ip())?.get(&connection.pod.ip()).copied()
+    }
+
+    fn may_have_lost_fin(&self, connection: &Connection) -> bool {
+        let (address, pod) = (connection.service.ip(), connection.pod.ip());
+        self.services_at_return.as_ref().is_some_and(|services| !is_listed(services, address, pod))
     }
 }
 
@@ -93,8 +106,11 @@ impl SuspectFinder {
     /// Returns whether a round is needed: to examine a new suspicion, or to clear the suspects of a node that is back.
     pub(super) fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) -> bool {
         let is_taken_out = view.taken_out.contains_key(&view.node);
-        let mut needs_round = is_taken_out && !self.suspects.is_own_node_taken_out;
-        self.suspects.is_own_node_taken_out = is_taken_out;
+        let was_taken_out = std::mem::replace(&mut self.suspects.is_own_node_taken_out, is_taken_out);
+        let mut needs_round = is_taken_out != was_taken_out;
+        if (was_taken_out && !is_taken_out) || self.suspects.services_at_return.is_some() {
+            self.suspects.services_at_return = Some(view.services.clone());
+        }
 
         let has_returned_node = self.update_outages(failed, now);
         if self.outages.is_empty() {
@@ -120,14 +136,19 @@ impl SuspectFinder {
         }
     }
 
-    /// Takes the pods that have ignored the SYNs of a round, and forgets the other suspects whose nodes are back. Each has
-    /// survived the outage, or has no connection left that could hang.
-    pub(super) fn handle_silent_pods(&mut self, silent: &BTreeSet<IpAddr>) {
+    /// Takes the connections whose pods have ignored the SYNs of a round, and forgets the other suspects whose nodes are
+    /// back. Each has survived the outage, or has no connection left that could hang.
+    pub(super) fn handle_silent_pods(&mut self, silent: &[Connection]) {
         // A taken-out node sends no SYNs.
         if self.suspects.is_own_node_taken_out {
             return;
         }
 
+        if !silent.iter().any(|connection| self.suspects.may_have_lost_fin(connection)) {
+            self.suspects.services_at_return = None;
+        }
+
+        let silent: BTreeSet<_> = silent.iter().map(|connection| connection.pod.ip()).collect();
         let mut cleared = Vec::new();
         for (address, suspects) in &self.suspects.pods {
             let is_back = |pod: &IpAddr| !self.is_failing(&self.affected[address][pod]);
@@ -184,7 +205,7 @@ impl SuspectFinder {
         let earlier = self.suspects.pods.remove(&address).unwrap_or_default();
         let mut affected = self.affected.remove(&address).unwrap_or_default();
         affected.retain(|_, node| self.outages.contains_key(node));
-        for (pod, node) in listed_pods(view, address) {
+        for (pod, node) in listed_pods(&view.services, address) {
             if let Some(node) = node
                 && self.is_failing(node)
             {
@@ -204,8 +225,7 @@ impl SuspectFinder {
             if outage.grace_until.is_some() || !self.client_gains(view, address, pod, node) {
                 continue;
             }
-            let is_listed = listed_pods(view, address).any(|(listed, _)| *listed == pod);
-            let is_gone = outage.phase == Phase::Dead || !is_listed;
+            let is_gone = outage.phase == Phase::Dead || !is_listed(&view.services, address, pod);
             suspects.insert(pod, if is_gone { Suspicion::PodGone } else { Suspicion::PodCutOff });
         }
 
@@ -240,7 +260,11 @@ impl SuspectFinder {
 }
 
 /// The pods of an address's Services, ready or not, each with its node.
-fn listed_pods(view: &View, address: IpAddr) -> impl Iterator<Item = &(IpAddr, Option<NodeName>)> {
-    let slices = view.services.holders(address).iter().flat_map(|service| &service.backends.slices);
+fn listed_pods(services: &Services, address: IpAddr) -> impl Iterator<Item = &(IpAddr, Option<NodeName>)> {
+    let slices = services.holders(address).iter().flat_map(|service| &service.backends.slices);
     slices.flat_map(|slice| slice.all()).filter(move |(pod, _)| pod.is_ipv4() == address.is_ipv4())
+}
+
+fn is_listed(services: &Services, address: IpAddr, pod: IpAddr) -> bool {
+    listed_pods(services, address).any(|(listed, _)| *listed == pod)
 }

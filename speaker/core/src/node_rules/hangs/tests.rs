@@ -171,6 +171,25 @@ fn take_out_ends_only_stalled_connections() {
 }
 
 #[test]
+fn return_from_a_take_out_ends_the_connections_to_pods_that_have_exited() {
+    let mut world = World::new(&[1, 2, 3, 4]);
+    world.conntrack.retain(|(_, progress)| *progress == Acknowledged);
+    // Pod 2 is overloaded, pod 3 has exited, and pod 4 has only lost its label.
+    world.list(&[1, 2], &[]).silent.extend([pod(2), pod(3)]);
+    Arc::make_mut(&mut world.view.taken_out).insert("1".into(), OwnPods::Failing);
+    assert_eq!(world.run(20), []);
+
+    Arc::make_mut(&mut world.view.taken_out).clear();
+    assert_eq!(world.run(3), [Acknowledged]);
+    assert_eq!(Vec::from_iter(world.conntrack.iter().map(|(open, _)| open.pod)), [1, 2, 4].map(pod));
+
+    world.run(1);
+    world.rounds = 0;
+    world.run(WEEK);
+    assert_eq!(world.rounds, 0);
+}
+
+#[test]
 fn node_that_stays_off_causes_no_round_once_its_connections_have_ended() {
     let mut world = World::new(&[2, 3]);
     world.fail(Failure::Dead).run(15);
