@@ -51,7 +51,7 @@ impl MembershipMetrics {
 
     /// Updates the gauges from the current membership state.
     pub(crate) fn set_snapshot(&self, snapshot: &MembershipSnapshot) {
-        self.holding.set(snapshot.holding.is_some().into());
+        self.holding.set(snapshot.is_in_hold_down().into());
         let (mut alive, mut unreachable, mut lost, mut dead) = (0, 0, 0, snapshot.gone.len());
         for member in snapshot.members.values() {
             match member.liveness {

@@ -90,7 +90,7 @@ impl Observation<'_> {
         }
 
         let own_pods = *self.view.taken_out.get(&self.view.node)?;
-        let is_in_hold_down = self.membership.snapshot().is_some_and(|snapshot| snapshot.holding.is_some());
+        let is_in_hold_down = self.membership.is_in_hold_down();
         Some(if is_in_hold_down && own_pods == OwnPods::Answering { OwnPods::Unknown } else { own_pods })
     }
 }

@@ -126,7 +126,7 @@ impl Ownership {
         is_verified: bool,
         now: Instant,
     ) -> bool {
-        self.is_in_hold_down = membership.is_some_and(|snapshot| snapshot.holding.is_some());
+        self.is_in_hold_down = membership.is_some_and(MembershipSnapshot::is_in_hold_down);
         let was_unverified = std::mem::replace(&mut self.is_unverified, !is_verified);
         if self.is_unverified && !was_unverified {
             self.unverified_at = Some(now);

@@ -45,6 +45,12 @@ pub struct MembershipSnapshot {
 }
 
 impl MembershipSnapshot {
+    /// Whether this node has returned after it was declared dead, and does not count as fit yet.
+    #[must_use]
+    pub const fn is_in_hold_down(&self) -> bool {
+        self.holding.is_some()
+    }
+
     /// Whether membership has a result of its own for a member, alive or not.
     pub(super) fn has_reached(&self, name: &NodeName) -> bool {
         self.members.get(name).is_some_and(|remote| remote.liveness != Liveness::Unreachable)

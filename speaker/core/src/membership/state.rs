@@ -31,6 +31,12 @@ impl MembershipState {
         }
     }
 
+    /// Whether membership is running, and has this node in hold-down.
+    #[must_use]
+    pub fn is_in_hold_down(&self) -> bool {
+        self.snapshot().is_some_and(MembershipSnapshot::is_in_hold_down)
+    }
+
     /// Whether a member was declared dead, also before this speaker started. An isolated node cannot know that.
     #[must_use]
     pub fn has_declared_dead(&self, node: &NodeName) -> bool {

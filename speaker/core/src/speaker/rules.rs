@@ -174,7 +174,7 @@ impl RuleKeeper {
             data_path,
             faults: &self.relay_faults,
             running: &known.outages.running,
-            is_in_hold_down: known.membership.snapshot().is_some_and(|snapshot| snapshot.holding.is_some()),
+            is_in_hold_down: known.membership.is_in_hold_down(),
             knows_ports: !observed.speakers.restored,
         };
         let rules = self.relay.rules(view, &lists, host);

@@ -65,7 +65,7 @@ pub(super) struct Gossip {
 
 impl Process {
     pub(crate) fn is_in_hold_down(&self) -> bool {
-        self.gossip.published.as_ref().is_some_and(|snapshot| snapshot.holding.is_some())
+        self.gossip.published.as_ref().is_some_and(|snapshot| snapshot.is_in_hold_down())
     }
 
     pub(crate) fn gossip_timeout(&self, clock: &GossipClock) -> Option<Instant> {
@@ -188,7 +188,7 @@ impl Process {
         }
 
         let was_holding = self.is_in_hold_down();
-        if was_holding != snapshot.holding.is_some() {
+        if was_holding != snapshot.is_in_hold_down() {
             trace!(
                 around.cluster,
                 "{}: its hold-down {}",

@@ -45,7 +45,7 @@ impl ColdStart {
         });
         match (&mut *self, membership) {
             // This is final, because a speaker is young again after a crash, or after a rollout of an earlier release.
-            (_, Some(it)) if it.holding.is_some() || lead > Some(SAME_START) => *self = Self::Over,
+            (_, Some(it)) if it.is_in_hold_down() || lead > Some(SAME_START) => *self = Self::Over,
             (Self::New, _) => *self = Self::Possible { until: now + FIT_TIMEOUT, fit_since: None },
             (Self::Possible { until, fit_since }, Some(_)) if is_verified => {
                 let own = view.node_state(&view.node);
