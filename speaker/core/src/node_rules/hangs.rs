@@ -68,8 +68,8 @@ pub struct Hangs {
 
 impl Hangs {
     /// Takes the latest facts. Call it again at [`Hangs::poll_timeout`].
-    pub fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) {
-        self.is_round_due |= self.finder.handle_view(view, failed, now);
+    pub fn handle_view(&mut self, view: &View, failed: &FailedNodes, is_in_hold_down: bool, now: Instant) {
+        self.is_round_due |= self.finder.handle_view(view, failed, is_in_hold_down, now);
     }
 
     /// Takes the [`Hangs::affected_pods`] of this node's previous speaker.

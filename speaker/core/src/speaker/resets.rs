@@ -83,7 +83,8 @@ impl Resets {
         if matches!(self.round, Round::Listing { .. } | Round::Asking { .. }) {
             return None;
         }
-        self.hangs.handle_view(&known.elected.as_ref()?.view, &known.outages.failed, now);
+        let view = &known.elected.as_ref()?.view;
+        self.hangs.handle_view(view, &known.outages.failed, known.membership.is_in_hold_down(), now);
 
         if matches!(self.round, Round::Pausing { until } if now < until) {
             return None;

@@ -4,8 +4,10 @@
 //! 2. The failure began at least the [`GRACE_PERIOD`] ago.
 //! 3. The client gains by a reset: a new connection would reach a pod, or Kubernetes has given this one up.
 //!
-//! While this node is taken out, it suspects all pods. It may drop their FINs meanwhile, so at its return it suspects
-//! each pod that has left its EndpointSlices.
+//! While this node is taken out, it suspects all pods.
+//!
+//! Any failure can also lose the FIN of a pod that exits meanwhile. So each pod that has left its EndpointSlices is a
+//! suspect when another node's grace period ends, and when this node has recovered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -42,8 +44,8 @@ pub struct Suspects {
     /// By the Service's address, and then by the pod's.
     pods: BTreeMap<IpAddr, BTreeMap<IpAddr, Suspicion>>,
     is_own_node_taken_out: bool,
-    /// Set when this node returns from a take-out. Each pod that these Services do not list is a suspect.
-    services_at_return: Option<Services>,
+    /// Set after a failure, until no pod is silent that these Services do not list. Each such pod is a suspect.
+    services_after_failure: Option<Services>,
 }
 
 impl Suspects {
@@ -65,7 +67,7 @@ impl Suspects {
 
     fn may_have_lost_fin(&self, connection: &Connection) -> bool {
         let (address, pod) = (connection.service.ip(), connection.pod.ip());
-        self.services_at_return.as_ref().is_some_and(|services| !is_listed(services, address, pod))
+        self.services_after_failure.as_ref().is_some_and(|services| !is_listed(services, address, pod))
     }
 }
 
@@ -97,6 +99,8 @@ impl Outage {
 #[derive(Debug, Default)]
 pub(super) struct SuspectFinder {
     outages: BTreeMap<NodeName, Outage>,
+    /// Whether this node is taken out or in hold-down.
+    has_own_outage: bool,
     tracker: Tracker<BTreeMap<NodeName, Outage>>,
     pub(super) affected: AffectedPods,
     suspects: Suspects,
@@ -104,13 +108,17 @@ pub(super) struct SuspectFinder {
 
 impl SuspectFinder {
     /// Returns whether a round is needed: to examine a new suspicion, or to clear the suspects of a node that is back.
-    pub(super) fn handle_view(&mut self, view: &View, failed: &FailedNodes, now: Instant) -> bool {
+    pub(super) fn handle_view(
+        &mut self,
+        view: &View,
+        failed: &FailedNodes,
+        is_in_hold_down: bool,
+        now: Instant,
+    ) -> bool {
         let is_taken_out = view.taken_out.contains_key(&view.node);
-        let was_taken_out = std::mem::replace(&mut self.suspects.is_own_node_taken_out, is_taken_out);
-        let mut needs_round = is_taken_out != was_taken_out;
-        if (was_taken_out && !is_taken_out) || self.suspects.services_at_return.is_some() {
-            self.suspects.services_at_return = Some(view.services.clone());
-        }
+        let mut needs_round = is_taken_out && !self.suspects.is_own_node_taken_out;
+        self.suspects.is_own_node_taken_out = is_taken_out;
+        needs_round |= self.suspect_unlisted_pods(view, is_taken_out || is_in_hold_down, now);
 
         let has_returned_node = self.update_outages(failed, now);
         if self.outages.is_empty() {
@@ -145,7 +153,7 @@ impl SuspectFinder {
         }
 
         if !silent.iter().any(|connection| self.suspects.may_have_lost_fin(connection)) {
-            self.suspects.services_at_return = None;
+            self.suspects.services_after_failure = None;
         }
 
         let silent: BTreeSet<_> = silent.iter().map(|connection| connection.pod.ip()).collect();
@@ -172,6 +180,17 @@ impl SuspectFinder {
 
     fn is_failing(&self, node: &NodeName) -> bool {
         self.outages.get(node).is_some_and(|outage| matches!(outage.phase, Phase::Dead | Phase::TakenOut))
+    }
+
+    /// Returns whether there is a new suspicion.
+    fn suspect_unlisted_pods(&mut self, view: &View, has_own_outage: bool, now: Instant) -> bool {
+        let has_recovered = std::mem::replace(&mut self.has_own_outage, has_own_outage) && !has_own_outage;
+        let has_grace_ended = self.outages.values().any(|outage| outage.grace_until.is_some_and(|until| until <= now));
+        let is_due = has_recovered || has_grace_ended;
+        if is_due || self.suspects.services_after_failure.is_some() {
+            self.suspects.services_after_failure = Some(view.services.clone());
+        }
+        is_due
     }
 
     /// Returns whether a node has come back.

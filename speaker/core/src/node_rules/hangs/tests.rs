@@ -12,6 +12,7 @@ struct World {
     hangs: Hangs,
     view: View,
     failed: FailedNodes,
+    is_in_hold_down: bool,
     conntrack: Vec<(Connection, Progress)>,
     silent: BTreeSet<SocketAddr>,
     rounds: u32,
@@ -37,6 +38,7 @@ impl World {
             hangs: Hangs::default(),
             view: View { node: "1".into(), ..View::default() },
             failed: FailedNodes::new(),
+            is_in_hold_down: false,
             conntrack,
             silent: BTreeSet::new(),
             rounds: 0,
@@ -73,7 +75,7 @@ impl World {
         let end = self.now + Duration::from_secs(seconds);
         let mut ended = Vec::new();
         while self.now < end {
-            self.hangs.handle_view(&self.view, &self.failed, self.now);
+            self.hangs.handle_view(&self.view, &self.failed, self.is_in_hold_down, self.now);
             let Some(suspects) = self.hangs.poll_round() else {
                 self.now = self.hangs.poll_timeout().map_or(end, |timeout| timeout.min(end));
                 continue;
@@ -112,7 +114,11 @@ fn longer_outage_ends_the_connections_that_have_another_pod_to_go_to() {
 fn connections_to_the_last_pod_end_only_when_it_is_given_up_or_gets_a_substitute() {
     for (ready, unready) in [(&[][..], &[3][..]), (&[], &[]), (&[2, 3], &[])] {
         let mut world = World::new(&[3]);
-        assert_eq!((world.fail(Failure::Dead).run(WEEK), world.rounds), (vec![], 0));
+        assert_eq!(
+            (world.fail(Failure::Dead).run(WEEK), world.rounds),
+            (vec![], 1),
+            "one round looks for unlisted pods"
+        );
         assert_eq!(world.list(ready, unready).run(3), ALL);
     }
 }
@@ -187,6 +193,25 @@ fn return_from_a_take_out_ends_the_connections_to_pods_that_have_exited() {
     world.rounds = 0;
     world.run(WEEK);
     assert_eq!(world.rounds, 0);
+}
+
+#[test]
+fn pod_that_left_before_its_node_was_taken_out_loses_its_connections() {
+    let mut world = World::new(&[2, 3]);
+    assert_eq!(world.list(&[2], &[]).fail(Failure::TakenOut).run(10), []);
+    assert_eq!(world.run(3), ALL);
+}
+
+#[test]
+fn pod_that_exited_while_this_node_was_cut_off_loses_its_connections_after_the_hold_down() {
+    let mut world = World::new(&[1, 2]);
+    world.list(&[2], &[]).silent.insert(pod(1));
+    assert_eq!((world.run(60), world.rounds), (vec![], 0), "a pod's exit alone causes no round");
+
+    world.is_in_hold_down = true;
+    assert_eq!(world.run(10), []);
+    world.is_in_hold_down = false;
+    assert_eq!(world.run(3), ALL);
 }
 
 #[test]
