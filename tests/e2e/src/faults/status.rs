@@ -70,7 +70,8 @@ impl Drop for Unknown {
     }
 }
 
-/// A time in which a node announces its addresses, but forwards nothing. It ends when this is dropped.
+/// A time in which a node announces its addresses, but forwards nothing. It ends when this is dropped, which counts as
+/// a repair.
 #[derive(Debug)]
 #[must_use]
 pub struct NotForwarding(());
@@ -83,6 +84,8 @@ pub fn not_forwarding() -> NotForwarding {
 
 impl Drop for NotForwarding {
     fn drop(&mut self) {
+        // This comes first, so that a running comparison does not fail at the shorter limit.
+        repaired("the time in which a node does not forward");
         state().forwarding_faults -= 1;
     }
 }
