@@ -22,14 +22,14 @@ use e2e::lab::{Lab, LabOptions};
 use e2e::network::MAX_NODES;
 use e2e::observers::checker::Span;
 use jiff::Timestamp;
-use steps::{Shape, Size, Step};
+use steps::{Operation, Shape, Size, Step};
 
 use clients::Clients;
 use faults::Effects;
 use forecast::Prediction;
 use promise::Events;
 use variant::Variant;
-use world::{World, lock};
+use world::{APP, World, lock};
 
 /// The variable with the length of the run. The suite exists only if it is set.
 pub(crate) const MINUTES: &str = "LBSTACK_CHAOS_MINUTES";
@@ -117,6 +117,12 @@ fn take(world: &World<'_>, step: &Step) -> Result<()> {
     let prediction = Prediction::read(world, step)?;
     let (mark, clients) = (world.lab.observers().begin()?, Clients::start(world, step)?);
     let stopped_node = step.stopped_node().map(|place| world.node(place));
+    let overloaded_node = match step.operation {
+        Some(Operation::Overload(place)) => Some(world.node(place)),
+        _ => None,
+    };
+    let replica_nodes = world.pods(&format!("app={APP}"))?.into_values().collect();
+
     let began = Timestamp::now();
     let work = || carry_out(world, step);
     let ((effects, history), seen) = clients.during(|| pods::History::record(world, work))?;
@@ -126,7 +132,8 @@ fn take(world: &World<'_>, step: &Step) -> Result<()> {
         let new_pod_at = history.single_pod_ready_outside(&prediction.node);
         seen.report_unpredicted(world, |target, attempt| prediction.covers(target, attempt, event, new_pod_at));
     }
-    let events = Events { fault: step.fault(), stopped_node, failed_node: effects.failed_node.clone(), prediction };
+    let failed_node = effects.failed_node.clone();
+    let events = Events { fault: step.fault(), stopped_node, failed_node, overloaded_node, replica_nodes, prediction };
     let mut outages = history.outages(effects);
     outages.extend(operations::outage(step.operation, began));
     seen.report(world, &outages, &events)?;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use socket2::{Domain, Socket, Type};
+use socket2::{Domain, SockRef, Socket, TcpKeepalive, Type};
 
 use crate::network::netns::Netns;
 
@@ -92,6 +92,15 @@ impl Connections {
     /// All connections, also those that have failed.
     pub fn iter(&self) -> impl Iterator<Item = &Connection> {
         self.0.iter()
+    }
+
+    /// Makes each connection send a TCP keepalive whenever it has been silent for [`HANG_TIMEOUT`].
+    ///
+    /// # Errors
+    /// The kernel refuses the option.
+    pub fn keep_alive(&self) -> Result<()> {
+        let keepalive = TcpKeepalive::new().with_time(HANG_TIMEOUT).with_interval(HANG_TIMEOUT);
+        Ok(self.iter().try_for_each(|connection| SockRef::from(&connection.stream).set_tcp_keepalive(&keepalive))?)
     }
 
     /// Requests a page over each connection, and counts the results.

@@ -11,7 +11,7 @@ use e2e::observers::probe::Probe;
 use e2e::observers::probe::report::{Attempt, Failure, Report};
 use e2e::observers::probe::udp::Ports;
 use jiff::Timestamp;
-use steps::Step;
+use steps::{Operation, Step};
 
 use super::faults::{Outage, hang_limit};
 use super::promise::{Events, Path, Promise};
@@ -92,8 +92,7 @@ impl<'w, 'lab> Clients<'w, 'lab> {
 /// Leaves out a connection that does not open, because the short ones show that outage.
 fn open(world: &World<'_>, step: &Step) -> Vec<Long> {
     let opened: Vec<_> = thread::scope(|scope| {
-        let open =
-            |target: &Target, pause| Some((Connections::open(&target.client, &[target.address], 1).ok()?, pause));
+        let open = |target: &Target, pause| Some((connect(target, step).ok()?, pause));
         let threads = world.tcp_targets().flat_map(|it| PAUSES.map(|pause| scope.spawn(move || open(it, pause))));
         Vec::from_iter(threads).into_iter().filter_map(|thread| thread.join().ok()?).collect()
     });
@@ -136,6 +135,16 @@ fn open(world: &World<'_>, step: &Step) -> Vec<Long> {
         })
     };
     opened.into_iter().filter_map(hold).collect()
+}
+
+/// A client gets a reset from another node only when it sends. An overloaded pod's kernel acknowledges a request, so
+/// that client would send nothing more.
+fn connect(target: &Target, step: &Step) -> Result<Connections> {
+    let held = Connections::open(&target.client, &[target.address], 1)?;
+    if matches!(step.operation, Some(Operation::Overload(_))) {
+        held.keep_alive()?;
+    }
+    Ok(held)
 }
 
 fn keep_using(mut held: Connections, pause: Duration, limit: Duration, ended: &mpsc::Receiver<()>) -> History {

@@ -1,5 +1,7 @@
 //! What docs/concepts/guarantees.md promises for an open connection in one step.
 
+use std::collections::BTreeSet;
+
 use e2e::observers::checker::Span;
 use e2e::observers::connections::RESET_LIMIT;
 use jiff::Timestamp;
@@ -28,6 +30,9 @@ pub(super) struct Events {
     pub(super) fault: Option<Injection>,
     pub(super) stopped_node: Option<String>,
     pub(super) failed_node: Option<(String, Span)>,
+    pub(super) overloaded_node: Option<String>,
+    /// The nodes of the replicas before the step.
+    pub(super) replica_nodes: BTreeSet<String>,
     pub(super) prediction: Option<super::forecast::Prediction>,
 }
 
@@ -40,6 +45,13 @@ impl Events {
         let (Some(injection), Some((victim, span))) = (self.fault, &self.failed_node) else {
             return Promise::Survives;
         };
+        // An address without any ready pod is withdrawn, which may reset the connections to the overloaded one.
+        let is_overloaded = !path.is_last_pod && self.overloaded_node.as_ref() == Some(&path.pod_node);
+        let is_lost = |node: &String| node == victim || Some(node) == self.overloaded_node.as_ref();
+        let has_ready_pod = !path.is_last_pod && !self.replica_nodes.iter().all(is_lost);
+        if is_overloaded && injection.fault.is_death() && !has_ready_pod {
+            return Promise::DoesNotHang;
+        }
         if *victim != path.pod_node {
             return if needs(victim) { Promise::DoesNotHang } else { Promise::Survives };
         }
@@ -47,11 +59,13 @@ impl Events {
         let first_node_works = *victim != path.first_node;
         let is_short = injection.is_short();
         match injection.fault {
+            // The pod ignores SYNs after its node is back, so it looks gone.
+            Fault::Unplug(_) | Fault::Firewall(_) if is_overloaded && is_short => Promise::DoesNotHang,
             Fault::Unplug(_) if path.is_last_pod && !injection.is_long() => Promise::Survives,
             Fault::Unplug(_) if first_node_works && is_short => Promise::Survives,
             Fault::Flush(_) if first_node_works => Promise::Survives,
             Fault::Firewall(_) if first_node_works && (is_short || path.is_last_pod) => Promise::Survives,
-            Fault::Unplug(_) | Fault::PowerCut(_) | Fault::Shutdown(_) if !path.is_last_pod => {
+            Fault::Unplug(_) | Fault::PowerCut(_) | Fault::Shutdown(_) if has_ready_pod => {
                 Promise::AnsweredBy(span.from + RESET_LIMIT)
             }
             Fault::PowerCut(_) | Fault::Shutdown(_) | Fault::Unplug(_) | Fault::Firewall(_) | Fault::Flush(_) => {
