@@ -98,7 +98,11 @@ impl Shutdown {
     pub(crate) async fn run(mut self, mut released: watch::Receiver<bool>) -> Ending {
         if self.sibling() == Sibling::Starting {
             tracing::info!("another speaker of this node is starting; waiting for it to be ready");
-            let _timed_out = time::timeout(SIBLING_WAIT, self.sibling_is_ready()).await;
+            tokio::select! {
+                () = kubelet_has_stopped(self.host_address) => {}
+                () = self.sibling_is_ready() => {}
+                () = time::sleep(SIBLING_WAIT) => {}
+            }
         }
         if self.sibling() == Sibling::Ready {
             return Ending::Superseded;

@@ -1,8 +1,11 @@
+use std::net::Ipv4Addr;
 use std::sync::Arc;
+
+use rtnetlink::LinkUnspec;
 
 use super::*;
 use crate::cluster::snapshot::{Snapshot, SpeakerEndpoint};
-use crate::testing::{endpoint, snapshot};
+use crate::testing::{endpoint, in_own_network, netlink, snapshot};
 
 #[tokio::test(start_paused = true)]
 async fn speaker_with_a_ready_sibling_exits_without_leaving() {
@@ -27,6 +30,17 @@ async fn sibling_that_never_gets_ready_delays_the_leave_briefly() {
     assert_eq!(world.shutdown.run(world.released.subscribe()).await, Ending::TimedOut);
     assert_eq!(started.elapsed(), SIBLING_WAIT + LEAVE_WAIT);
     assert!(*world.leaving.borrow());
+}
+
+#[test]
+fn speaker_does_not_wait_for_a_sibling_when_the_kubelet_has_stopped() {
+    in_own_network(|| async {
+        netlink().link().set(LinkUnspec::new_with_name("lo").up().build()).execute().await.unwrap();
+        let world = World::new(&[endpoint("a", "a-1", true), endpoint("a", "a-2", false)]);
+        let shutdown = world.shutdown.on_host(Some(Ipv4Addr::LOCALHOST.into()));
+        let ending = time::timeout(SIBLING_WAIT, shutdown.run(world.released.subscribe())).await;
+        assert_eq!(ending, Ok(Ending::NodeShutdown));
+    });
 }
 
 #[tokio::test(start_paused = true)]
