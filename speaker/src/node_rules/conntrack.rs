@@ -44,15 +44,17 @@ const DESTINATION: [u16; 3] = [2, 4, 3];
 pub(super) fn count(counts: impl Fn(IpAddr, IpAddr) -> bool) -> io::Result<u32> {
     let mut total = 0;
     for_each(|_, entry| {
-        total += u32::from(
-            connection(entry, TCP_CONNTRACK_ESTABLISHED).is_some_and(|it| counts(it.client.ip(), it.service.ip())),
-        );
+        if has_status(entry, IPS_ASSURED) == Some(true)
+            && let Some(open) = connection(entry, TCP_CONNTRACK_ESTABLISHED)
+        {
+            total += u32::from(counts(open.client.ip(), open.service.ip()));
+        }
         Ok(())
     })?;
     Ok(total)
 }
 
-/// The open or half-closed TCP connections that `selects` picks. This call blocks.
+/// The open or half-closed TCP connections that `selects` picks, and the entries of stray segments. This call blocks.
 pub(super) fn open_connections(selects: impl Fn(&Connection) -> bool) -> io::Result<Vec<(Connection, Progress)>> {
     let (mut selected, full_timeout) =
         (Vec::new(), timeout_setting("unacknowledged").max(timeout_setting("max_retrans")));
@@ -100,16 +102,19 @@ fn for_each(visit: impl FnMut(u8, &[u8]) -> io::Result<()>) -> io::Result<()> {
     query(request, visit)
 }
 
-/// The entry's TCP connection, if it has completed its handshake and has not passed `last_state`.
+/// The entry's TCP connection, if it is past the handshake and has not passed `last_state`.
 fn connection(entry: &[u8], last_state: u8) -> Option<Connection> {
     let state = find(entry, &TCP_STATE)?.first()?;
-    let is_open = (TCP_CONNTRACK_ESTABLISHED..=last_state).contains(state) && has_status(entry, IPS_ASSURED)?;
+    let is_open = (TCP_CONNTRACK_ESTABLISHED..=last_state).contains(state);
     let (client, service) = (end(entry, CTA_TUPLE_ORIG, SOURCE)?, end(entry, CTA_TUPLE_ORIG, DESTINATION)?);
     is_open.then_some(Connection { client, service, pod: end(entry, CTA_TUPLE_REPLY, SOURCE)? })
 }
 
 /// Each packet sets an entry with unacknowledged data back to the full timeout. The kernel rounds what is left down.
 fn progress(entry: &[u8], full_timeout: u32) -> Option<Progress> {
+    if !has_status(entry, IPS_SEEN_REPLY)? {
+        return Some(Progress::Unanswered);
+    }
     if find(entry, &CLIENT_FLAGS)?.first()? & IP_CT_TCP_FLAG_DATA_UNACKNOWLEDGED == 0 {
         return Some(Progress::Acknowledged);
     }

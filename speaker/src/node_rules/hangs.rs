@@ -43,8 +43,13 @@ async fn carry_out(request: Request) -> io::Result<Answer> {
     }
 }
 
-/// A pod that refuses the connection is alive, and may still serve its open ones.
+/// A pod that refuses the connection is alive, and may still serve its open ones. A blackhole route, such as
+/// Calico has for a node's unused addresses, gives `InvalidInput`.
 async fn if_silent(pod: SocketAddr) -> Option<SocketAddr> {
     let error = runtime::tcp::connect(pod, ROUND).await.err()?.kind();
-    matches!(error, ErrorKind::TimedOut | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable).then_some(pod)
+    matches!(
+        error,
+        ErrorKind::TimedOut | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable | ErrorKind::InvalidInput
+    )
+    .then_some(pod)
 }

@@ -55,6 +55,8 @@ pub enum Progress {
     Sending,
     /// Some is unacknowledged, and no packet has passed for a second, as between two retransmissions.
     Stalled,
+    /// A stray segment has made this entry, translated or not. It has had no reply, and each retransmission renews it.
+    Unanswered,
 }
 
 /// The state between two rounds.
@@ -67,9 +69,10 @@ pub struct Hangs {
 }
 
 impl Hangs {
-    /// Takes the latest facts. Call it again at [`Hangs::poll_timeout`].
-    pub fn handle_view(&mut self, view: &View, failed: &FailedNodes, is_in_hold_down: bool, now: Instant) {
-        self.is_round_due |= self.finder.handle_view(view, failed, is_in_hold_down, now);
+    /// Takes the latest facts. `is_recovering` says that this node is booting or in hold-down, or knows no pods yet.
+    /// Call it again at [`Hangs::poll_timeout`].
+    pub fn handle_view(&mut self, view: &View, failed: &FailedNodes, is_recovering: bool, now: Instant) {
+        self.is_round_due |= self.finder.handle_view(view, failed, is_recovering, now);
     }
 
     /// Takes the [`Hangs::affected_pods`] of this node's previous speaker.
@@ -98,12 +101,14 @@ impl Hangs {
     /// The listed connections to end at the start of a round.
     #[must_use]
     pub fn hung(&self, listed: &[(Connection, Progress)]) -> BTreeSet<Connection> {
+        let suspects = self.finder.suspects();
         let mut hung = BTreeSet::new();
         for (connection, progress) in listed {
             let is_stalled = *progress == Progress::Stalled;
             let is_silent = self.silent_rounds.get(&connection.pod).is_some_and(|rounds| *rounds >= SILENT_ROUNDS);
-            let hangs = match self.finder.suspects().suspicion(connection) {
+            let hangs = match suspects.suspicion(connection) {
                 None => false,
+                Some(_) if *progress == Progress::Unanswered => suspects.has_unlisted_pod(connection),
                 Some(Suspicion::PodGone) => is_silent,
                 Some(Suspicion::PodCutOff) => is_silent && is_stalled,
                 Some(Suspicion::NotForwarded) => is_stalled,
@@ -119,21 +124,21 @@ impl Hangs {
     #[must_use]
     pub fn pods_to_ask(&self, listed: &[(Connection, Progress)]) -> BTreeSet<SocketAddr> {
         let needs_syn =
-            |connection: &&Connection| self.finder.suspects().suspicion(connection) != Some(Suspicion::NotForwarded);
-        listed.iter().map(|(connection, _)| connection).filter(needs_syn).map(|connection| connection.pod).collect()
+            |connection: &Connection| self.finder.suspects().suspicion(connection) != Some(Suspicion::NotForwarded);
+        established(listed).filter(needs_syn).map(|connection| connection.pod).collect()
     }
 
     /// Takes the connections that a round has listed, and those of their pods that have ignored its SYN.
     pub fn handle_round(&mut self, listed: &[(Connection, Progress)], silent: &BTreeSet<SocketAddr>) {
         let earlier = std::mem::take(&mut self.silent_rounds);
-        let connections = listed.iter().map(|(connection, _)| *connection);
-        let unanswered: Vec<_> = connections.filter(|connection| silent.contains(&connection.pod)).collect();
-        for connection in &unanswered {
+        let to_silent_pods: Vec<_> =
+            established(listed).filter(|connection| silent.contains(&connection.pod)).collect();
+        for connection in &to_silent_pods {
             let rounds = earlier.get(&connection.pod).copied().unwrap_or(0);
             self.silent_rounds.insert(connection.pod, rounds.saturating_add(1));
         }
-        self.finder.handle_silent_pods(&unanswered);
-        self.is_round_due = !listed.is_empty();
+        self.finder.handle_silent_pods(&to_silent_pods);
+        self.is_round_due = established(listed).next().is_some();
     }
 
     /// Whether a pod has just fallen silent, so that clients wait for the next round.
@@ -141,6 +146,11 @@ impl Hangs {
     pub fn is_urgent(&self) -> bool {
         self.silent_rounds.values().any(|rounds| *rounds <= SILENT_ROUNDS)
     }
+}
+
+/// Leaves out the entries of stray segments, which must not keep the rounds going: IPVS makes a deleted one again.
+fn established(listed: &[(Connection, Progress)]) -> impl Iterator<Item = Connection> {
+    listed.iter().filter(|(_, progress)| *progress != Progress::Unanswered).map(|(connection, _)| *connection)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use crate::layer2::election::Announcements;
 use crate::membership::MembershipState;
 use crate::node_rules::{self, DataPath, LocalApiServer};
 use crate::nodes::failures::Outages;
-use crate::view::{Member, NodeName, Speakers, View};
+use crate::view::{Member, NodeFault, NodeName, Speakers, View};
 
 #[derive(Debug, Default)]
 pub(super) struct Knowledge {
@@ -31,6 +31,13 @@ pub(super) struct Knowledge {
 impl Knowledge {
     pub(super) fn is_api_server_failing(&self) -> bool {
         self.api_server.is_some_and(|server| !server.is_ready)
+    }
+
+    /// Whether this node is booting or in hold-down, or has only the state file, which lists no pods.
+    pub(super) fn is_recovering(&self) -> bool {
+        let is_booting = self.health.as_ref().is_some_and(|health| health.verdict.fault == Some(NodeFault::Booting));
+        let is_restored = self.observed.as_ref().is_some_and(|observed| observed.speakers.restored);
+        is_booting || is_restored || self.membership.is_in_hold_down()
     }
 
     pub(super) fn members(&self) -> Option<&BTreeMap<NodeName, Member>> {

@@ -84,7 +84,7 @@ impl Resets {
             return None;
         }
         let view = &known.elected.as_ref()?.view;
-        self.hangs.handle_view(view, &known.outages.failed, known.membership.is_in_hold_down(), now);
+        self.hangs.handle_view(view, &known.outages.failed, known.is_recovering(), now);
 
         if matches!(self.round, Round::Pausing { until } if now < until) {
             return None;

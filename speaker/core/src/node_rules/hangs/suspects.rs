@@ -6,8 +6,9 @@
 //!
 //! While this node is taken out, it suspects all pods.
 //!
-//! Any failure can also lose the FIN of a pod that exits meanwhile. So each pod that has left its EndpointSlices is a
-//! suspect when another node's grace period ends, and when this node has recovered.
+//! Any failure can also lose the FIN of a pod that exits meanwhile, and a booting node can translate a retransmission
+//! to one of its earlier pods. So each pod that has left its EndpointSlices is a suspect when another node's grace
+//! period ends, and when this node has recovered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -44,7 +45,7 @@ pub struct Suspects {
     /// By the Service's address, and then by the pod's.
     pods: BTreeMap<IpAddr, BTreeMap<IpAddr, Suspicion>>,
     is_own_node_taken_out: bool,
-    /// Set after a failure, until no pod is silent that these Services do not list. Each such pod is a suspect.
+    /// The latest Services, while the pods that they do not list are suspects. That ends once none of those is silent.
     services_after_failure: Option<Services>,
 }
 
@@ -59,13 +60,14 @@ impl Suspects {
         if self.is_own_node_taken_out {
             return Some(Suspicion::NotForwarded);
         }
-        if self.may_have_lost_fin(connection) {
+        if self.has_unlisted_pod(connection) {
             return Some(Suspicion::PodGone);
         }
         self.pods.get(&connection.service.ip())?.get(&connection.pod.ip()).copied()
     }
 
-    fn may_have_lost_fin(&self, connection: &Connection) -> bool {
+    /// Whether the unlisted pods are suspects now, and the connection leads to one.
+    pub(super) fn has_unlisted_pod(&self, connection: &Connection) -> bool {
         let (address, pod) = (connection.service.ip(), connection.pod.ip());
         self.services_after_failure.as_ref().is_some_and(|services| !is_listed(services, address, pod))
     }
@@ -99,7 +101,7 @@ impl Outage {
 #[derive(Debug, Default)]
 pub(super) struct SuspectFinder {
     outages: BTreeMap<NodeName, Outage>,
-    /// Whether this node is taken out or in hold-down.
+    /// Whether this node is taken out or recovering.
     has_own_outage: bool,
     tracker: Tracker<BTreeMap<NodeName, Outage>>,
     pub(super) affected: AffectedPods,
@@ -108,17 +110,11 @@ pub(super) struct SuspectFinder {
 
 impl SuspectFinder {
     /// Returns whether a round is needed: to examine a new suspicion, or to clear the suspects of a node that is back.
-    pub(super) fn handle_view(
-        &mut self,
-        view: &View,
-        failed: &FailedNodes,
-        is_in_hold_down: bool,
-        now: Instant,
-    ) -> bool {
+    pub(super) fn handle_view(&mut self, view: &View, failed: &FailedNodes, is_recovering: bool, now: Instant) -> bool {
         let is_taken_out = view.taken_out.contains_key(&view.node);
         let mut needs_round = is_taken_out && !self.suspects.is_own_node_taken_out;
         self.suspects.is_own_node_taken_out = is_taken_out;
-        needs_round |= self.suspect_unlisted_pods(view, is_taken_out || is_in_hold_down, now);
+        needs_round |= self.suspect_unlisted_pods(view, is_taken_out || is_recovering, now);
 
         let has_returned_node = self.update_outages(failed, now);
         if self.outages.is_empty() {
@@ -144,15 +140,15 @@ impl SuspectFinder {
         }
     }
 
-    /// Takes the connections whose pods have ignored the SYNs of a round, and forgets the other suspects whose nodes are
-    /// back. Each has survived the outage, or has no connection left that could hang.
+    /// Takes the connections whose pods have ignored the SYNs of a round, and forgets the other suspects whose nodes
+    /// are back. Each has survived the outage, or has no connection left that could hang.
     pub(super) fn handle_silent_pods(&mut self, silent: &[Connection]) {
         // A taken-out node sends no SYNs.
         if self.suspects.is_own_node_taken_out {
             return;
         }
 
-        if !silent.iter().any(|connection| self.suspects.may_have_lost_fin(connection)) {
+        if !silent.iter().any(|connection| self.suspects.has_unlisted_pod(connection)) {
             self.suspects.services_after_failure = None;
         }
 
@@ -184,9 +180,14 @@ impl SuspectFinder {
 
     /// Returns whether there is a new suspicion.
     fn suspect_unlisted_pods(&mut self, view: &View, has_own_outage: bool, now: Instant) -> bool {
-        let has_recovered = std::mem::replace(&mut self.has_own_outage, has_own_outage) && !has_own_outage;
+        let had_own_outage = std::mem::replace(&mut self.has_own_outage, has_own_outage);
+        if has_own_outage {
+            self.suspects.services_after_failure = None;
+            return false;
+        }
+
         let has_grace_ended = self.outages.values().any(|outage| outage.grace_until.is_some_and(|until| until <= now));
-        let is_due = has_recovered || has_grace_ended;
+        let is_due = had_own_outage || has_grace_ended;
         if is_due || self.suspects.services_after_failure.is_some() {
             self.suspects.services_after_failure = Some(view.services.clone());
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::Progress::{Acknowledged, Sending, Stalled};
+use super::Progress::{Acknowledged, Sending, Stalled, Unanswered};
 use super::*;
 use crate::nodes::failures::Failure;
 use crate::testing::epoch;
@@ -12,7 +12,7 @@ struct World {
     hangs: Hangs,
     view: View,
     failed: FailedNodes,
-    is_in_hold_down: bool,
+    is_recovering: bool,
     conntrack: Vec<(Connection, Progress)>,
     silent: BTreeSet<SocketAddr>,
     rounds: u32,
@@ -38,7 +38,7 @@ impl World {
             hangs: Hangs::default(),
             view: View { node: "1".into(), ..View::default() },
             failed: FailedNodes::new(),
-            is_in_hold_down: false,
+            is_recovering: false,
             conntrack,
             silent: BTreeSet::new(),
             rounds: 0,
@@ -75,7 +75,7 @@ impl World {
         let end = self.now + Duration::from_secs(seconds);
         let mut ended = Vec::new();
         while self.now < end {
-            self.hangs.handle_view(&self.view, &self.failed, self.is_in_hold_down, self.now);
+            self.hangs.handle_view(&self.view, &self.failed, self.is_recovering, self.now);
             let Some(suspects) = self.hangs.poll_round() else {
                 self.now = self.hangs.poll_timeout().map_or(end, |timeout| timeout.min(end));
                 continue;
@@ -208,10 +208,36 @@ fn pod_that_exited_while_this_node_was_cut_off_loses_its_connections_after_the_h
     world.list(&[2], &[]).silent.insert(pod(1));
     assert_eq!((world.run(60), world.rounds), (vec![], 0), "a pod's exit alone causes no round");
 
-    world.is_in_hold_down = true;
+    world.is_recovering = true;
     assert_eq!(world.run(10), []);
-    world.is_in_hold_down = false;
+    world.is_recovering = false;
     assert_eq!(world.run(3), ALL);
+}
+
+#[test]
+fn entries_of_stray_segments_to_earlier_pods_end_at_once_after_a_boot() {
+    let mut world = World::new(&[1, 2]);
+    world.conntrack.iter_mut().for_each(|(_, progress)| *progress = Unanswered);
+    world.is_recovering = true;
+    assert_eq!(world.list(&[2], &[]).run(10), []);
+
+    world.is_recovering = false;
+    assert_eq!(world.run(1), [Unanswered; 3]);
+    assert!(world.conntrack.iter().all(|(open, _)| open.pod == pod(2)));
+}
+
+#[test]
+fn entry_of_a_stray_segment_that_comes_back_causes_no_further_round() {
+    let mut world = World::new(&[2, 3]);
+    world.conntrack.iter_mut().for_each(|(_, progress)| *progress = Unanswered);
+    assert_eq!((world.fail(Failure::Dead).run(WEEK), world.rounds), (vec![], 1));
+}
+
+#[test]
+fn speaker_that_knows_no_pods_yet_ends_nothing() {
+    let mut world = World::new(&[3]);
+    world.is_recovering = true;
+    assert_eq!(world.list(&[], &[]).fail(Failure::Dead).run(60), []);
 }
 
 #[test]
