@@ -53,10 +53,16 @@ impl Probe {
     }
 
     /// The reason for one address, and its part of the message.
-    fn describe(&self, address: IpAddr, port: &str, all: &[Self], evidence: &Evidence) -> (ReachableReason, String) {
+    fn describe(
+        &self,
+        address: IpAddr,
+        port: &str,
+        all: &[Self],
+        has_answered: impl Fn() -> bool,
+    ) -> (ReachableReason, String) {
         let Self { prober, node, .. } = self;
         let other = self.answering(address, all);
-        let has_evidence = || other.is_some() || evidence.has_answer(address, port, node);
+        let has_evidence = || other.is_some() || has_answered();
         let is_proven = self.reason == ReachableReason::NeverAnswered && has_evidence();
         let reason = if is_proven { ReachableReason::NoAnswer } else { self.reason };
         let from = if **prober == **node { String::new() } else { format!("from node {prober} ") };
@@ -111,6 +117,13 @@ impl Probes {
         accusing.map(|probe| probe.node.to_string()).collect()
     }
 
+    /// Whether a port has answered through this node, or through one that is silent now. An address leaves a node that
+    /// does not forward, but its only pod may be there.
+    fn has_answered(&self, evidence: &Evidence, address: IpAddr, port: &str, node: &str) -> bool {
+        evidence.has_answer(address, port, node)
+            || self.silent_nodes().iter().any(|silent| evidence.has_answer(address, port, silent))
+    }
+
     /// What the speakers that accuse a node have found about its own pods.
     pub(super) fn own_pods(&self, node: &str) -> Option<OwnPods> {
         self.0.values().flatten().filter(|it| it.accuses && *it.node == *node).map(|it| it.own_pods).min()
@@ -128,7 +141,7 @@ impl Probes {
                 if let Some(address) = starts.find(|address| probe.answering(*address, all).is_some()) {
                     examples
                         .entry(probe.node.clone())
-                        .or_insert_with(|| (address, probe.describe(address, port, all, &Evidence::default()).1));
+                        .or_insert_with(|| (address, probe.describe(address, port, all, || false).1));
                 }
             }
         }
@@ -163,7 +176,9 @@ impl Probes {
         for (port, all) in ports.iter().filter_map(|port| self.0.get_key_value(port.to_string().as_str())) {
             for &address in addresses {
                 let results = all.iter().filter(|it| it.covers(address) && announces(&it.node, address));
-                let described = results.map(|it| (it.describe(address, port, all, evidence), &it.node));
+                let has_answered = |node: &str| self.has_answered(evidence, address, port, node);
+                let described =
+                    results.map(|it| (it.describe(address, port, all, || has_answered(&it.node)), &it.node));
                 if let Some(((reason, text), node)) = described.min_by_key(|((reason, _), _)| rank(reason)) {
                     answers.extend(Answer::of(reason, address, port, node));
                     found.push((reason, address, text));

@@ -101,6 +101,18 @@ fn silence_is_a_failure_only_with_an_answer_before_or_through_another_node() {
 }
 
 #[test]
+fn silence_is_a_failure_after_the_address_has_left_a_node_that_does_not_forward() {
+    let measure = |probes: &[ProbeResult], owner: &str, evidence: &Evidence| {
+        let status = SpeakerStatus { probes: probes.to_vec(), ..SpeakerStatus::default() };
+        Probes::of(&[("c", &status)]).measure(&[ADDRESS], &[PORT], evidence, |node, _| node == owner).unwrap()
+    };
+    let before = measure(&[through("b", Answered)], "b", &Evidence::default());
+    let after = [through("a", NeverAnswered), through("b", NoAnswer)];
+    assert_eq!(measure(&after, "a", &before.evidence).reason, NoAnswer);
+    assert_eq!(measure(&after, "a", &Evidence::default()).reason, NeverAnswered);
+}
+
+#[test]
 fn leader_remembers_an_answer_through_a_gap_whatever_the_message_says() {
     let answered = evaluate(vec![through("a", Answered)], &[ADDRESS]).0.unwrap();
     let reworded = Condition { message: "other words".to_owned(), ..answered.condition() };
