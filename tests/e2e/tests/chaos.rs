@@ -132,10 +132,11 @@ fn take(world: &World<'_>, step: &Step) -> Result<()> {
         let new_pod_at = history.single_pod_ready_outside(&prediction.node);
         seen.report_unpredicted(world, |target, attempt| prediction.covers(target, attempt, event, new_pod_at));
     }
+    let overload = overloaded_node.is_some().then(|| history.overload(began, &effects));
     let failed_node = effects.failed_node.clone();
     let events = Events { fault: step.fault(), stopped_node, failed_node, overloaded_node, replica_nodes, prediction };
     let mut outages = history.outages(effects);
-    outages.extend(operations::outage(step.operation, began));
+    outages.extend(overload);
     seen.report(world, &outages, &events)?;
     world.report(status::take_failures(step.to_string()));
     world.report(world.lab.verify(mark).err().map(|error| format!("{error:#}")));

@@ -94,12 +94,13 @@ impl Connections {
         self.0.iter()
     }
 
-    /// Makes each connection send a TCP keepalive whenever it has been silent for [`HANG_TIMEOUT`].
+    /// Makes each connection send a TCP keepalive whenever it has been silent for [`HANG_TIMEOUT`]. It gives up only
+    /// after ten minutes, so the caller's timeout decides whether it hangs.
     ///
     /// # Errors
     /// The kernel refuses the option.
     pub fn keep_alive(&self) -> Result<()> {
-        let keepalive = TcpKeepalive::new().with_time(HANG_TIMEOUT).with_interval(HANG_TIMEOUT);
+        let keepalive = TcpKeepalive::new().with_time(HANG_TIMEOUT).with_interval(HANG_TIMEOUT).with_retries(60);
         Ok(self.iter().try_for_each(|connection| SockRef::from(&connection.stream).set_tcp_keepalive(&keepalive))?)
     }
 

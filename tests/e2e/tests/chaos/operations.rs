@@ -7,12 +7,9 @@ use anyhow::{Result, ensure};
 use e2e::cluster::node::NodeOptions;
 use e2e::faults::{overload, status};
 use e2e::platform::NAMESPACE;
-use jiff::Timestamp;
 use nix::sys::signal::Signal;
-use steps::limits::CATCH_UP;
 use steps::{OVERLOAD_LENGTH, Operation, Place};
 
-use super::faults::Outage;
 use super::world::{APP, OPERATORS, SINGLE, World, eventually, lock};
 use super::{commits, servers};
 
@@ -37,13 +34,6 @@ pub(super) fn run(world: &World<'_>, operation: Operation) -> Result<()> {
         Operation::Commit(edit) => commits::correct(world, edit),
         Operation::Mistake(edit) => commits::mistaken(world, edit),
     }
-}
-
-/// An overloaded pod fails its share of the new connections, until its readiness probe takes it out of the Service.
-pub(super) fn outage(operation: Option<Operation>, from: Timestamp) -> Option<Outage> {
-    let to = from + OVERLOAD_LENGTH + CATCH_UP;
-    let outage = Outage { from, to, affects: |target| !target.is_single, is_partial: true };
-    matches!(operation, Some(Operation::Overload(_))).then_some(outage)
 }
 
 fn overload_pod(world: &World<'_>, node: &str) -> Result<()> {

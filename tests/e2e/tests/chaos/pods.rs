@@ -10,6 +10,7 @@ use e2e::observers::probe::udp::Ports;
 use e2e::platform::condition;
 use jiff::Timestamp;
 use serde_json::Value;
+use steps::OVERLOAD_LENGTH;
 use steps::limits::{CATCH_UP, FAILOVER};
 
 use super::faults::{Effects, Outage};
@@ -62,6 +63,16 @@ impl History {
         outages.extend(self.without_single_pod(effects.failed_node.as_ref()));
         outages.extend(self.ends_of_flows());
         outages
+    }
+
+    /// An overloaded pod fails its share of the new connections, until its readiness probe takes it out of the Service.
+    /// Its return to the Service takes the API server and a controller manager.
+    pub(super) fn overload(&self, from: Timestamp, effects: &Effects) -> Outage {
+        let recovered = from + OVERLOAD_LENGTH;
+        let without_control_plane = effects.api_outage.into_iter().chain(self.without_controller_manager());
+        let ends = without_control_plane.filter(|span| span.contains(recovered)).map(|span| span.to);
+        let to = ends.max().unwrap_or(recovered) + CATCH_UP;
+        Outage { from, to, affects: |target| !target.is_single, is_partial: true }
     }
 
     /// When the single pod was first seen ready on another node than this one.
