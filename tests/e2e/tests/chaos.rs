@@ -132,11 +132,13 @@ fn take(world: &World<'_>, step: &Step) -> Result<()> {
         let new_pod_at = history.single_pod_ready_outside(&prediction.node);
         seen.report_unpredicted(world, |target, attempt| prediction.covers(target, attempt, event, new_pod_at));
     }
-    let overload = overloaded_node.is_some().then(|| history.overload(began, &effects));
     let failed_node = effects.failed_node.clone();
     let events = Events { fault: step.fault(), stopped_node, failed_node, overloaded_node, replica_nodes, prediction };
+    let api_outage = effects.api_outage;
     let mut outages = history.outages(effects);
-    outages.extend(overload);
+    if events.overloaded_node.is_some() {
+        outages.push(history.overload(began, api_outage, events.has_unaffected_replica()));
+    }
     seen.report(world, &outages, &events)?;
     world.report(status::take_failures(step.to_string()));
     world.report(world.lab.verify(mark).err().map(|error| format!("{error:#}")));

@@ -115,14 +115,14 @@ fn dead_pods(span: Span, is_marked: bool, waits_after_boot: bool) -> Vec<Outage>
 /// How long a request on an open connection may wait. TCP's backoff can double the longest outage.
 pub(super) fn hang_limit(world: &World<'_>, step: &Step, target: &Target, pod_node: &str) -> Duration {
     let hits_pod = |fault: Fault| fault.victim().is_some_and(|place| world.node(place) == pod_node);
-    let hits_server = |fault: Fault| {
+    let hits_only_server = |fault: Fault| {
         let victim = fault.victim().and_then(|place| world.lab.node(&world.node(place)).ok());
-        victim.is_some_and(|node| node.has_api_server())
+        world.size.servers == 1 && victim.is_some_and(|node| node.has_api_server())
     };
     let is_overload = matches!(step.operation, Some(Operation::Overload(_)));
     let outage = match step.fault() {
         // Only the API server can make the overloaded pod ready again.
-        Some(injection) if injection.is_long() && is_overload && hits_server(injection.fault) => injection.length,
+        Some(injection) if injection.is_long() && is_overload && hits_only_server(injection.fault) => injection.length,
         Some(injection) if injection.is_long() && target.is_single && hits_pod(injection.fault) => injection.length,
         Some(Injection { fault: fault @ Fault::Hang(_), length, .. }) if hits_pod(fault) => length,
         Some(injection) if injection.fault.stops_forwarding() => take_out_limit(world, step.operation),

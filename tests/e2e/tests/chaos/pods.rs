@@ -66,13 +66,13 @@ impl History {
     }
 
     /// An overloaded pod fails its share of the new connections, until its readiness probe takes it out of the Service.
-    /// Its return to the Service takes the API server and a controller manager.
-    pub(super) fn overload(&self, from: Timestamp, effects: &Effects) -> Outage {
+    /// If no other replica serves, clients wait for its return, which takes the API server and a controller manager.
+    pub(super) fn overload(&self, from: Timestamp, api_outage: Option<Span>, has_other_replica: bool) -> Outage {
         let recovered = from + OVERLOAD_LENGTH;
-        let without_control_plane = effects.api_outage.into_iter().chain(self.without_controller_manager());
+        let without_control_plane = api_outage.into_iter().chain(self.without_controller_manager());
         let ends = without_control_plane.filter(|span| span.contains(recovered)).map(|span| span.to);
-        let to = ends.max().unwrap_or(recovered) + CATCH_UP;
-        Outage { from, to, affects: |target| !target.is_single, is_partial: true }
+        let served_again = if has_other_replica { recovered } else { ends.max().unwrap_or(recovered) };
+        Outage { from, to: served_again + CATCH_UP, affects: |target| !target.is_single, is_partial: true }
     }
 
     /// When the single pod was first seen ready on another node than this one.

@@ -37,6 +37,12 @@ pub(super) struct Events {
 }
 
 impl Events {
+    /// Whether a replica is neither overloaded nor on the failed node.
+    pub(super) fn has_unaffected_replica(&self) -> bool {
+        let failed_node = self.failed_node.as_ref().map(|(node, _)| node);
+        self.replica_nodes.iter().any(|node| Some(node) != failed_node && Some(node) != self.overloaded_node.as_ref())
+    }
+
     pub(super) fn promise(&self, path: &Path, pod_remains: bool) -> Promise {
         let needs = |node: &String| *node == path.first_node || *node == path.pod_node;
         if !pod_remains || self.stopped_node.as_ref().is_some_and(needs) {
@@ -47,8 +53,7 @@ impl Events {
         };
         // An address without any ready pod is withdrawn, which may reset the connections to the overloaded one.
         let is_overloaded = !path.is_last_pod && self.overloaded_node.as_ref() == Some(&path.pod_node);
-        let is_lost = |node: &String| node == victim || Some(node) == self.overloaded_node.as_ref();
-        let has_ready_pod = !path.is_last_pod && !self.replica_nodes.iter().all(is_lost);
+        let has_ready_pod = !path.is_last_pod && self.has_unaffected_replica();
         if is_overloaded && injection.fault.is_death() && !has_ready_pod {
             return Promise::DoesNotHang;
         }
