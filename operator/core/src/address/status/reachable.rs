@@ -306,7 +306,8 @@ impl DesiredReachability {
             _ if !is_announced => Self::Is(ReachableReason::NotAnnounced.into()),
             Some(measured) => Self::Is(measured),
             None if shows_result && now < until => Self::KeptUntil(until, self.evidence(observed)),
-            None => Self::Is(ReachableReason::NotProbed.into()),
+            // After a failover of many addresses, the first result can come later than that.
+            None => Self::Is(Reachability { evidence: self.evidence(observed), ..ReachableReason::NotProbed.into() }),
         }
     }
 

@@ -121,6 +121,18 @@ fn leader_remembers_an_answer_through_a_gap_whatever_the_message_says() {
 }
 
 #[test]
+fn leader_remembers_an_answer_while_the_service_is_not_probed() {
+    let answered = evaluate(vec![through("a", Answered)], &[ADDRESS]).0.unwrap();
+    let (now, shown, evidence) = (crate::testing::epoch(), answered.condition(), answered.evidence.clone());
+    let kept = DesiredReachability::Is(answered).next(Some(&shown), true, None, now);
+    let expired = kept.next(Some(&shown), true, None, now + RESULT_GRACE);
+
+    let not_probed = Reachability::from(NotProbed).condition();
+    assert!(expired.is_met_by(Some(&not_probed)));
+    assert_eq!(expired.evidence(Some(&not_probed)), evidence);
+}
+
+#[test]
 fn new_leader_reads_the_answers_that_0_6_stored() {
     let message = "192.0.2.7 port 443/TCP through node a: no TCP answer came back, although the port has answered before \
                    or elsewhere (it answers through node b); 192.0.2.7 port 80/TCP from node c through node a: a SYN-ACK \
