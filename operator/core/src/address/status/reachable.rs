@@ -120,8 +120,7 @@ impl Probes {
     /// Whether a port has answered through this node, or through one that is silent now. An address leaves a node that
     /// does not forward, but its only pod may be there.
     fn has_answered(&self, evidence: &Evidence, address: IpAddr, port: &str, node: &str) -> bool {
-        evidence.has_answer(address, port, node)
-            || self.silent_nodes().iter().any(|silent| evidence.has_answer(address, port, silent))
+        evidence.has_answer(address, port, |through| through == node || self.silent_nodes().contains(through))
     }
 
     /// What the speakers that accuse a node have found about its own pods.
@@ -220,9 +219,9 @@ impl Answer {
 }
 
 impl Evidence {
-    fn has_answer(&self, address: IpAddr, port: &str, node: &str) -> bool {
+    fn has_answer(&self, address: IpAddr, port: &str, node_counts: impl Fn(&str) -> bool) -> bool {
         let mut answers = self.0.iter().filter(|it| it.address == address && *it.port == *port);
-        answers.any(|it| it.through.as_deref().is_none_or(|through| through == node))
+        answers.any(|it| it.through.as_deref().is_none_or(&node_counts))
     }
 
     /// Reads the condition's message, because a Service's status has no other place that outlives a leader.

@@ -117,7 +117,7 @@ fn leader_remembers_an_answer_through_a_gap_whatever_the_message_says() {
     let answered = evaluate(vec![through("a", Answered)], &[ADDRESS]).0.unwrap();
     let reworded = Condition { message: "other words".to_owned(), ..answered.condition() };
     let kept = DesiredReachability::Is(answered).next(Some(&reworded), true, None, crate::testing::epoch());
-    assert!(kept.evidence(Some(&reworded)).has_answer(ADDRESS, "80/TCP", "a"));
+    assert!(kept.evidence(Some(&reworded)).has_answer(ADDRESS, "80/TCP", |node| node == "a"));
 }
 
 #[test]
@@ -140,5 +140,6 @@ fn new_leader_reads_the_answers_that_0_6_stored() {
     let stored = condition(ConditionType::ServiceReachable, false, "NoAnswer", message);
     let evidence = DesiredReachability::Undecided.evidence(Some(&stored));
     let paths = [("443/TCP", "c"), ("80/TCP", "a"), ("80/TCP", "c"), ("22/TCP", "a")];
-    assert_eq!(paths.map(|(port, node)| evidence.has_answer(ADDRESS, port, node)), [true, true, false, false]);
+    let answers = paths.map(|(port, node)| evidence.has_answer(ADDRESS, port, |through| through == node));
+    assert_eq!(answers, [true, true, false, false]);
 }
