@@ -13,9 +13,11 @@ use anyhow::{Context, Result, ensure};
 use e2e::large::{Cluster, Node};
 use e2e::network;
 use e2e::observers::recorder::solicitor::Solicitor;
+use e2e::platform::NAMESPACE;
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
+use serde_json::json;
 
 use super::store_services;
 use crate::report::{Report, millis};
@@ -28,6 +30,11 @@ const SAMPLE: usize = 200;
 const BATCH_INTERVAL: Duration = Duration::from_millis(4);
 
 pub(super) fn measure(cluster: &Cluster<'_>, report: &mut Report) -> Result<()> {
+    // Without preemption, a spare node would get no addresses when its drain ends.
+    let preempt = json!({"spec": {"speakers": {"preempt": true}}}).to_string();
+    cluster.lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=merge", "--patch", &preempt])?;
+    cluster.wait_ready()?;
+
     let (victims, spares) = cluster.nodes.split_at(3);
     let drain = |node: &Node, is_draining| cluster.lab.set_draining(&node.host().name, is_draining);
     spares.iter().try_for_each(|node| drain(node, true))?;
