@@ -34,12 +34,12 @@ pub fn of_cluster<'a>(
     // This runs for every report, so a healthy cluster's lists of addresses are not parsed.
     let has_failure = live.iter().flat_map(|(_, status)| &status.probes).any(ProbeResult::accuses_node);
     let probes = if has_failure { Probes::of(&live) } else { Probes::default() };
-    let (warnings, silent) = (probes.warnings(&live), probes.silent_nodes());
+    let warnings = probes.warnings(&live);
     let read = |(node, status): (&str, &SpeakerStatus)| {
         let (node, record) = (node.to_owned(), status.member.as_ref()?);
         let blame = warnings.iter().find(|it| it.nodes.contains(&node)).map(|it| it.message.clone());
         let is_healthy = record.kube_proxy != KubeProxyHealth::Unhealthy;
-        let is_silent = blame.is_some() || silent.contains(&node);
+        let is_silent = blame.is_some() || probes.is_silent(&node);
         let own_pods = probes.own_pods(&node);
         Some((node, Forwarding { is_drained: record.draining, is_healthy, is_silent, blame, own_pods }))
     };

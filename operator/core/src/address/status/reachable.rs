@@ -24,9 +24,12 @@ use crate::text::listed_with;
 /// How long a condition outlives its result. After a failover, another speaker needs some seconds for its first probe.
 const RESULT_GRACE: Duration = Duration::from_secs(20);
 
-/// The results of all live speakers, by port.
+/// The results of all live speakers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Probes(BTreeMap<Arc<str>, Vec<Probe>>);
+pub struct Probes {
+    by_port: BTreeMap<Arc<str>, Vec<Probe>>,
+    silent_nodes: BTreeSet<Arc<str>>,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Probe {
@@ -100,39 +103,41 @@ impl Probes {
                 });
             }
         }
-        Self(by_port)
+        let accusing =
+            by_port.values().flatten().filter(|it| it.accuses && it.reason != ReachableReason::NeverAnswered);
+        let silent_nodes = accusing.map(|probe| probe.node.clone()).collect();
+        Self { by_port, silent_nodes }
     }
 
     /// Each result, with its addresses.
     pub(super) fn statements(&self) -> impl Iterator<Item = (impl Ord, &[RangeInclusive<IpAddr>])> {
-        let all = self.0.iter().flat_map(|(port, probes)| probes.iter().map(move |probe| (port, probe)));
+        let all = self.by_port.iter().flat_map(|(port, probes)| probes.iter().map(move |probe| (port, probe)));
         all.map(|(port, Probe { prober, node, reason, accuses, answers, own_pods: _, is_pinned, ranges })| {
             ((port, prober, node, reason, accuses, answers, is_pinned), &ranges[..])
         })
     }
 
-    /// The nodes through which nothing answers on a path that is known to work, even if no other node answers now.
-    pub(super) fn silent_nodes(&self) -> BTreeSet<String> {
-        let accusing = self.0.values().flatten().filter(|it| it.accuses && it.reason != ReachableReason::NeverAnswered);
-        accusing.map(|probe| probe.node.to_string()).collect()
+    /// Whether nothing answers through this node on a path that is known to work, even if no other node answers now.
+    pub(super) fn is_silent(&self, node: &str) -> bool {
+        self.silent_nodes.contains(node)
     }
 
     /// Whether a port has answered through this node, or through one that is silent now. An address leaves a node that
     /// does not forward, but its only pod may be there.
     fn has_answered(&self, evidence: &Evidence, address: IpAddr, port: &str, node: &str) -> bool {
-        evidence.has_answer(address, port, |through| through == node || self.silent_nodes().contains(through))
+        evidence.has_answer(address, port, |through| through == node || self.is_silent(through))
     }
 
     /// What the speakers that accuse a node have found about its own pods.
     pub(super) fn own_pods(&self, node: &str) -> Option<OwnPods> {
-        self.0.values().flatten().filter(|it| it.accuses && *it.node == *node).map(|it| it.own_pods).min()
+        self.by_port.values().flatten().filter(|it| it.accuses && *it.node == *node).map(|it| it.own_pods).min()
     }
 
     /// One warning for each of these live speakers whose node is to blame. It names no address, because the condition
     /// `lbstack.dev/Announced` would repeat it.
     pub(super) fn warnings(&self, speakers: &[(&str, &SpeakerStatus)]) -> Vec<Warning> {
         let mut examples = BTreeMap::new();
-        for (port, all) in &self.0 {
+        for (port, all) in &self.by_port {
             for probe in all.iter().filter(|probe| probe.accuses) {
                 // If an accused range and an answering one overlap, one of them starts inside the other.
                 let ranges = all.iter().flat_map(|result| &result.ranges);
@@ -172,7 +177,7 @@ impl Probes {
         let (mut found, rank) =
             (Vec::new(), |reason: &ReachableReason| (*reason == ReachableReason::Answered, *reason));
         let mut answers = Vec::new();
-        for (port, all) in ports.iter().filter_map(|port| self.0.get_key_value(port.to_string().as_str())) {
+        for (port, all) in ports.iter().filter_map(|port| self.by_port.get_key_value(port.to_string().as_str())) {
             for &address in addresses {
                 let results = all.iter().filter(|it| it.covers(address) && announces(&it.node, address));
                 let has_answered = |node: &str| self.has_answered(evidence, address, port, node);
