@@ -4,7 +4,7 @@
 //! there, and from every router that has a route to it.
 
 use std::collections::BTreeMap;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::thread;
 use std::time::Duration;
@@ -25,6 +25,15 @@ const MAX_SERVICES: usize = 16;
 /// router drops them.
 const CONNECTIONS: usize = 16;
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What shows that a connection works.
+#[derive(Clone, Copy)]
+enum Proof {
+    Handshake,
+    /// The pod must also respond to a request. The kernel of a node whose processes hang still completes handshakes.
+    Response,
+}
 
 /// What a client gets from a port, from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,7 +109,8 @@ fn compare_service(lab: &Lab, routers: &[Netns], service: &Value) -> Result<()> 
     let is_visible = |address: &IpAddr| {
         !routers.is_empty() || (!message.contains("protocol bgp") && route(lab.client().netns(), *address).is_some())
     };
-    let seen = addresses.filter(is_visible).map(|address| look(lab, routers, address, port));
+    let proof = if status == "True" { Proof::Handshake } else { Proof::Response };
+    let seen = addresses.filter(is_visible).map(|address| look(lab, routers, address, port, proof));
     let seen = seen.collect::<Result<Vec<_>>>()?;
     let macs = lab.all_nodes().iter().map(|node| (node.name().to_owned(), node.host().mac().to_lowercase())).collect();
     let (reachable, _, probes) = condition(service, REACHABLE);
@@ -150,7 +160,7 @@ fn agrees((status, reason, message): (&str, &str, &str), seen: &[Seen], macs: &B
 }
 
 /// Without a `port`, a path counts as a refusal, which contradicts neither status.
-fn look(lab: &Lab, routers: &[Netns], address: IpAddr, port: Option<u16>) -> Result<Seen> {
+fn look(lab: &Lab, routers: &[Netns], address: IpAddr, port: Option<u16>, proof: Proof) -> Result<Seen> {
     let client = lab.client();
     let is_routed = |router: &&Netns| route(router, address).is_some_and(|route| route.contains(" via "));
     let responders = client.responders(address)?;
@@ -158,7 +168,7 @@ fn look(lab: &Lab, routers: &[Netns], address: IpAddr, port: Option<u16>) -> Res
     let mut reply = Reply::NoPath;
     for netns in routers.iter().filter(is_routed).chain(on_segment) {
         let Some(port) = port else { return Ok(Seen { address, responders, reply: Reply::Refused }) };
-        reply = reply.max(netns.within(move || Ok(connect((address, port).into())))?);
+        reply = reply.max(netns.within(move || Ok(connect((address, port).into(), proof)))?);
     }
     Ok(Seen { address, responders, reply })
 }
@@ -168,8 +178,9 @@ fn route(netns: &Netns, address: IpAddr) -> Option<String> {
 }
 
 /// The best reply to any connection.
-fn connect(target: SocketAddr) -> Reply {
+fn connect(target: SocketAddr, proof: Proof) -> Reply {
     let attempt = || match TcpStream::connect_timeout(&target, CONNECT_TIMEOUT) {
+        Ok(stream) if matches!(proof, Proof::Response) && is_silent(&stream) => Reply::Timeout,
         Ok(_) => Reply::Connected,
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => Reply::Refused,
         Err(_) => Reply::Timeout,
@@ -183,9 +194,32 @@ fn connect(target: SocketAddr) -> Reply {
     })
 }
 
+/// Whether a request gets neither data nor a close. A server of another protocol refuses it, which is a response.
+fn is_silent(mut stream: &TcpStream) -> bool {
+    let sent =
+        stream.set_read_timeout(Some(RESPONSE_TIMEOUT)).and_then(|()| stream.write_all(b"GET / HTTP/1.0\r\n\r\n"));
+    sent.and_then(|()| stream.read(&mut [0])).is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+}
+
 #[cfg(test)]
 mod tests {
+    use std::net::TcpListener;
+
     use super::*;
+
+    #[test]
+    fn handshake_without_a_process_is_no_response() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let target = listener.local_addr().unwrap();
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                listener.incoming().take(CONNECTIONS).for_each(|it| it.unwrap().write_all(b"hello").unwrap())
+            });
+            assert_eq!(connect(target, Proof::Response), Reply::AlwaysConnected);
+        });
+        assert_eq!(connect(target, Proof::Handshake), Reply::AlwaysConnected);
+        assert_eq!(connect(target, Proof::Response), Reply::Timeout);
+    }
 
     #[test]
     fn condition_must_match_the_reply_and_the_answering_node() {
