@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use super::{DEFAULT_TIMEOUT, NAMESPACE, Platform, condition};
+use crate::lab::Lab;
 use crate::wait::until;
 
 /// A speaker that starts this long after the oldest one is no part of a cold start.
@@ -35,6 +36,21 @@ pub fn usual() -> Value {
 #[must_use]
 pub fn usual_pool() -> Value {
     json!({"name": "production", "addresses": ["192.168.33.200-192.168.33.239"]})
+}
+
+/// The fields that make addresses return to the node that the election prefers.
+#[must_use]
+pub fn preemption() -> Value {
+    json!({"speakers": {"preempt": true}})
+}
+
+/// Merges fields into the stack's spec. A null removes a field.
+///
+/// # Errors
+/// The API server refuses the result.
+pub fn patch(lab: &Lab, fields: &Value) -> Result<()> {
+    let patch = json!({"spec": fields}).to_string();
+    lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=merge", "--patch", &patch]).map(drop)
 }
 
 impl Platform<'_> {
@@ -76,8 +92,7 @@ impl Platform<'_> {
     /// # Errors
     /// The API server refuses the result, or it does not become Ready.
     pub fn patch_spec_and_wait(&self, fields: &Value) -> Result<()> {
-        let patch = json!({"spec": fields}).to_string();
-        self.lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=merge", "--patch", &patch])?;
+        patch(self.lab, fields)?;
         self.wait_settled(DEFAULT_TIMEOUT).map(drop)
     }
 
@@ -86,7 +101,7 @@ impl Platform<'_> {
     /// # Errors
     /// The stack does not become Ready.
     pub fn turn_on_preemption(&self) -> Result<()> {
-        self.patch_spec_and_wait(&json!({"speakers": {"preempt": true}}))
+        self.patch_spec_and_wait(&preemption())
     }
 
     /// Whether a node that returns should take its addresses back.

@@ -13,11 +13,10 @@ use anyhow::{Context, Result, ensure};
 use e2e::large::{Cluster, Node};
 use e2e::network;
 use e2e::observers::recorder::solicitor::Solicitor;
-use e2e::platform::NAMESPACE;
+use e2e::platform::spec;
 use e2e::wait::{DEFAULT_TIMEOUT, until};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
-use serde_json::json;
 
 use super::store_services;
 use crate::report::{Report, millis};
@@ -31,8 +30,7 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(4);
 
 pub(super) fn measure(cluster: &Cluster<'_>, report: &mut Report) -> Result<()> {
     // Without preemption, a spare node would get no addresses when its drain ends.
-    let preempt = json!({"spec": {"speakers": {"preempt": true}}}).to_string();
-    cluster.lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=merge", "--patch", &preempt])?;
+    spec::patch(cluster.lab, &spec::preemption())?;
     cluster.wait_ready()?;
 
     let (victims, spares) = cluster.nodes.split_at(3);
