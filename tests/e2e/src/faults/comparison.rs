@@ -32,6 +32,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 enum Proof {
     Handshake,
     /// The pod must also respond to a request. The kernel of a node whose processes hang still completes handshakes.
+    /// A test's own listener that accepts no connection looks the same.
     Response,
 }
 
