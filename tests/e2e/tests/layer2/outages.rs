@@ -1,7 +1,7 @@
 //! An API server outage, combined with packet loss between the nodes.
 
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use e2e::faults::GOSSIP_PORT;
@@ -27,8 +27,11 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 
 /// Duration of each period of packet loss. Shorter than a speaker's hold-down.
 const LOSSY: Duration = Duration::from_secs(7);
-/// Time for the cluster to mark all nodes NotReady and then Ready again.
-const RECOVERY: Duration = Duration::from_secs(12);
+/// Time for the cluster to mark all nodes NotReady after the outage.
+const MARKING: Duration = Duration::from_secs(12);
+/// Time for Kubernetes' own components to refill their caches after a long outage. Their informers back off for up to
+/// a minute before they watch again, and for another minute before they list.
+const RECOVERY: Duration = Duration::from_secs(120);
 /// Percentage of gossip datagrams that are dropped.
 const LOSS_PERCENT: u8 = 20;
 /// How many times the owner's node is marked NotReady.
@@ -42,7 +45,7 @@ fn without_api(lab: &Lab) -> Result<()> {
     let owner = served.wait_owner()?;
     let speaker = lab.pod_processes(NAMESPACE, &platform.speaker_pod(&owner)?, "lbstack")?;
     let (probe, _solicitor) = (served.probe()?, served.solicit()?);
-    let unknown = status::unknown("the API server is down");
+    let unknown = status::unknown("the API server is down, or Kubernetes acts on stale caches");
     lab.control_plane().api_server().stop()?;
     let killed = served.mark()?;
     speaker.iter().try_for_each(|process| process.signal(Signal::SIGKILL))?;
@@ -58,10 +61,13 @@ fn without_api(lab: &Lab) -> Result<()> {
     let returned = Timestamp::now();
     lab.log(format_args!("a speaker that was killed and started without API is back after {}", returned - killed));
     lab.control_plane().api_server().start_again(lab.site())?;
+    let (back, losses) = (Timestamp::now(), lossy(lab)?);
+    sleep(MARKING);
+    drop(losses);
+    sleep(RECOVERY.saturating_sub(MARKING));
     drop(unknown);
-    let (back, recovery, losses) = (Timestamp::now(), Instant::now(), lossy(lab)?);
+    let losses = lossy(lab)?;
     flap_ready_condition(lab, &owner)?;
-    sleep(RECOVERY.saturating_sub(recovery.elapsed()));
     drop(losses);
     served.wait_owner_is(&owner, DEFAULT_TIMEOUT)?;
     platform.wait_speakers()?;
