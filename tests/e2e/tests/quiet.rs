@@ -107,8 +107,10 @@ fn warning_events(lab: &Lab, deleted: &Value) -> Result<String> {
     let is_race = |event: &Value| {
         let message = event["message"].as_str().unwrap_or_default();
         let is_deleted = items(&deleted["items"]).any(|pod| pod["metadata"]["uid"] == event["involvedObject"]["uid"]);
-        (event["reason"] == "FailedMount" && message.contains("failed to sync"))
-            || (is_deleted && message.starts_with("Readiness probe"))
+        // A process that replies that it is not live has not exited.
+        let is_reply = message.contains("not live") || message.contains("statuscode");
+        let is_probe = message.starts_with("Readiness probe") || (message.starts_with("Liveness probe") && !is_reply);
+        (event["reason"] == "FailedMount" && message.contains("failed to sync")) || (is_deleted && is_probe)
     };
     let line = |it: &Value| format!("{} {}: {}\n", it["involvedObject"]["name"], it["reason"], it["message"]);
     Ok(items(&events["items"]).filter(is_ours).filter(|it| !is_race(it)).map(line).collect())
