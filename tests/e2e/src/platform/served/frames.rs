@@ -16,6 +16,9 @@ use crate::observers::probe::report::Failure;
 use crate::observers::recorder::solicitor::Solicitor;
 use crate::wait::until;
 
+/// How long a frame may take from the bridge, where it is recorded, to the client's neighbor table.
+const DELIVERY: Duration = Duration::from_millis(1);
+
 /// A frame by which a node claimed an address.
 #[derive(Clone, Debug)]
 struct Claimed {
@@ -176,7 +179,7 @@ impl Served<'_> {
             for attempt in report.attempts() {
                 let Err(failure) = &attempt.outcome else { continue };
                 let end = attempt.at.checked_add(attempt.latency).unwrap_or(attempt.at);
-                let cut = moves.iter().any(|at| attempt.at <= *at && *at <= end);
+                let cut = moves.iter().any(|at| attempt.at <= *at + DELIVERY && *at <= end);
                 ensure!(
                     cut && [Failure::Reset, Failure::Truncated].contains(failure),
                     "a connection to {address} of {} was {failure} after {:?}; the address moved at {moves:?}: {report}",
