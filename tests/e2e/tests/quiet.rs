@@ -96,6 +96,11 @@ fn start_slow_application(platform: &Platform<'_>) -> Result<()> {
     Ok(())
 }
 
+/// What a failed liveness probe says if the process replied or hung, and so had not exited: first for the operator's
+/// HTTP probe, then for a speaker's command.
+const SIGNS_OF_A_RUNNING_PROCESS: [&str; 6] =
+    ["statuscode", "deadline exceeded", "Client.Timeout", "not live", "timed out", "temporarily unavailable"];
+
 /// The operator's Warning events, and anyone's about lbstack's own objects.
 ///
 /// Two races in Kubernetes can hit any pod, and do not count. The kubelet may ask for a volume before the node authorizer
@@ -107,9 +112,9 @@ fn warning_events(lab: &Lab, deleted: &Value) -> Result<String> {
     let is_race = |event: &Value| {
         let message = event["message"].as_str().unwrap_or_default();
         let is_deleted = items(&deleted["items"]).any(|pod| pod["metadata"]["uid"] == event["involvedObject"]["uid"]);
-        // A process that replies that it is not live has not exited.
-        let is_reply = message.contains("not live") || message.contains("statuscode");
-        let is_probe = message.starts_with("Readiness probe") || (message.starts_with("Liveness probe") && !is_reply);
+        let was_running = SIGNS_OF_A_RUNNING_PROCESS.iter().any(|sign| message.contains(sign));
+        let is_probe =
+            message.starts_with("Readiness probe") || (message.starts_with("Liveness probe") && !was_running);
         (event["reason"] == "FailedMount" && message.contains("failed to sync")) || (is_deleted && is_probe)
     };
     let line = |it: &Value| format!("{} {}: {}\n", it["involvedObject"]["name"], it["reason"], it["message"]);
