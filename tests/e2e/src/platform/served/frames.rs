@@ -16,7 +16,8 @@ use crate::observers::probe::report::Failure;
 use crate::observers::recorder::solicitor::Solicitor;
 use crate::wait::until;
 
-/// How long a frame may take from the bridge, where it is recorded, to the client's neighbor table.
+/// How long a frame may take from the bridge, where it is recorded, to the client's neighbor table. That takes tens
+/// of microseconds, and the rest is a margin for a busy machine.
 const DELIVERY: Duration = Duration::from_millis(1);
 
 /// A frame by which a node claimed an address.
@@ -168,7 +169,8 @@ impl Served<'_> {
     }
 
     /// Checks that a probe's only failures are connections that were open while the address moved. The new owner's
-    /// conntrack does not know those connections. Any connection that starts before or after the move must succeed.
+    /// conntrack does not know those connections. Any connection that ends before the move, or starts once the client
+    /// has received the claim, must succeed.
     ///
     /// # Errors
     /// A connection failed at another time, or was refused or timed out.
