@@ -10,8 +10,9 @@ use e2e::faults::status;
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::observers::probe::report::Outage;
-use e2e::platform::served::Served;
+use e2e::platform::served::{self, Served};
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE};
+use e2e::wait::until;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 
@@ -29,9 +30,18 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 const LOSSY: Duration = Duration::from_secs(7);
 /// Time for the cluster to mark all nodes NotReady after the outage.
 const MARKING: Duration = Duration::from_secs(12);
-/// Time for Kubernetes' own components to refill their caches after a long outage. Their informers back off for up to
-/// a minute before they watch again, and for another minute before they list.
+/// How long Kubernetes' own components may take to refill their caches after a long outage. Their informers back off
+/// for up to a minute before they watch again, and for another minute before they list.
 const RECOVERY: Duration = Duration::from_secs(120);
+/// The metric labels of the watches from which Kubernetes decides whether a node is Ready and which pods get
+/// connections. Narrower watches of EndpointSlices are lbstack's own, and a restarted speaker may need fewer of them.
+const WATCHED: [&str; 5] = [
+    r#"resource="nodes""#,
+    r#"resource="leases""#,
+    r#"resource="pods""#,
+    r#"resource="services""#,
+    r#"resource="endpointslices",scope="cluster""#,
+];
 /// Percentage of gossip datagrams that are dropped.
 const LOSS_PERCENT: u8 = 20;
 /// How many times the owner's node is marked NotReady.
@@ -45,6 +55,8 @@ fn without_api(lab: &Lab) -> Result<()> {
     let owner = served.wait_owner()?;
     let speaker = lab.pod_processes(NAMESPACE, &platform.speaker_pod(&owner)?, "lbstack")?;
     let (probe, _solicitor) = (served.probe()?, served.solicit()?);
+    let watches = open_watches(lab)?;
+    ensure!(!watches.contains(&0), "the API server reports {watches:?} watches of {WATCHED:?}");
     let unknown = status::unknown("the API server is down, or Kubernetes acts on stale caches");
     lab.control_plane().api_server().stop()?;
     let killed = served.mark()?;
@@ -64,7 +76,10 @@ fn without_api(lab: &Lab) -> Result<()> {
     let (back, losses) = (Timestamp::now(), lossy(lab)?);
     sleep(MARKING);
     drop(losses);
-    sleep(RECOVERY.saturating_sub(MARKING));
+    wait_kubernetes(lab, watches)?;
+    served.answers()?;
+    let (recovered, lost) = (Timestamp::now(), nodes_with_ready_transition(lab, back)?);
+    lab.log(format_args!("Kubernetes has recovered after {}; briefly NotReady: {lost:?}", recovered - back));
     drop(unknown);
     let losses = lossy(lab)?;
     flap_ready_condition(lab, &owner)?;
@@ -76,16 +91,33 @@ fn without_api(lab: &Lab) -> Result<()> {
     // A request can fail between the kill and the failover.
     let moving = |outage: &Outage| killed <= outage.from && outage.from <= returned;
     // If heartbeats arrive late, the cluster marks nodes NotReady, and kube-proxy rejects connections to their pods.
-    let lost = nodes_with_ready_transition(lab, back)?;
-    let refused = |outage: &Outage| lost.iter().any(|node| *node != owner) && back <= outage.from;
-    if !lost.is_empty() {
-        lab.log(format_args!("briefly NotReady: {lost:?}"));
-    }
+    let refused = |outage: &Outage| lost.iter().any(|node| *node != owner) && (back..=recovered).contains(&outage.from);
     let excused = |outage: &Outage| moving(outage) || refused(outage);
     ensure!(report.outages().iter().all(excused), "outages outside {killed} to {returned}: {:?}", report.outages());
     served.ensure_only_claimant(&owner, returned)?;
     ensure_no_reply_gap(lab, &served, returned)?;
     served.ensure_addresses_unchanged()
+}
+
+/// Waits until as many watches are open as `before` the outage, and then until the nodes and the served pods are Ready.
+fn wait_kubernetes(lab: &Lab, before: [u32; WATCHED.len()]) -> Result<()> {
+    until(&format!("{before:?} watches of {WATCHED:?}"), RECOVERY, || {
+        let now = open_watches(lab)?;
+        ensure!(now.iter().zip(&before).all(|(now, before)| now >= before), "{now:?} are open");
+        Ok(())
+    })?;
+    lab.all_nodes().iter().try_for_each(|node| lab.wait_node(node.name(), true, DEFAULT_TIMEOUT))?;
+    lab.kubectl(&["wait", "-n", served::NAMESPACE, "pods", "--selector=app=web", "--for=condition=Ready"]).map(drop)
+}
+
+/// Counts the open watches for each entry of [`WATCHED`]. An informer keeps one open only while its cache is current.
+fn open_watches(lab: &Lab) -> Result<[u32; WATCHED.len()]> {
+    let metrics = lab.kubectl(&["get", "--raw", "/metrics"])?;
+    let is_watches = |line: &&str| line.starts_with("apiserver_longrunning_requests{") && line.contains("\"WATCH\"");
+    Ok(WATCHED.map(|labels| {
+        let series = metrics.lines().filter(is_watches).filter(|it| it.contains(&format!(",{labels}")));
+        series.filter_map(|line| line.rsplit(' ').next()?.parse::<u32>().ok()).sum()
+    }))
 }
 
 /// Drops one in five gossip datagrams on every node until the returned guards are dropped.
