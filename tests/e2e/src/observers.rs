@@ -4,6 +4,7 @@
 //! intended exceptions while it runs. [`crate::observers::checker`] has the rules.
 
 pub mod allocations;
+pub mod api_metrics;
 pub mod audit;
 pub mod checker;
 pub mod collector;

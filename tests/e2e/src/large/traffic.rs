@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use hyper::Request;
 
 use super::Cluster;
+use crate::observers::api_metrics::ApiMetrics;
 use crate::wait::{DEFAULT_TIMEOUT, until};
 
 /// A change is over after this long without a write. No write of lbstack follows its cause by more than 2 s, unless
@@ -57,26 +57,18 @@ impl Traffic {
         Self { lists: self.lists - earlier.lists, ..self }
     }
 
-    fn parse(metrics: &str) -> Self {
+    fn of(metrics: &ApiMetrics) -> Self {
         let mut traffic = Self::default();
-        for line in metrics.lines().filter(|line| !line.contains("_bucket{")) {
-            let Some((name, rest)) = line.split_once('{') else { continue };
-            let Some((labels, Ok(value))) = rest.rsplit_once("} ").map(|(labels, it)| (labels, it.parse::<f64>()))
-            else {
-                continue;
-            };
-            let label = |key: &str| {
-                let value = labels.split(',').find_map(|pair| pair.strip_prefix(key)?.strip_prefix('='));
-                value.unwrap_or_default().trim_matches('"')
-            };
+        for sample in metrics.samples() {
+            let (label, value) = (|key| sample.label(key), sample.value);
             // Before Kubernetes 1.34, watch events have a kind instead of a resource.
             let resource = [label("resource"), label("kind"), label("subresource")];
             let resource = Vec::from_iter(resource.into_iter().filter(|part| !part.is_empty())).join("/");
             let add = |counts: &mut BTreeMap<String, f64>| *counts.entry(resource.clone()).or_default() += value;
-            match (name, label("verb")) {
+            match (sample.name, label("verb")) {
                 _ if label("group") == "coordination.k8s.io" || !label("dry_run").is_empty() => {}
                 ("apiserver_watch_events_total", _) => add(&mut traffic.events),
-                ("apiserver_longrunning_requests", "WATCH") => add(&mut traffic.watches),
+                _ if sample.counts_watches() => add(&mut traffic.watches),
                 ("apiserver_request_total", "LIST") => traffic.lists += value,
                 ("apiserver_request_total", "POST" | "PUT" | "PATCH" | "APPLY" | "DELETE")
                     if is_written_by_lbstack(label("group"), &resource) =>
@@ -102,8 +94,7 @@ impl Cluster<'_> {
     /// # Errors
     /// The API server does not answer.
     pub fn traffic(&self) -> Result<Traffic> {
-        let request = Request::get("/metrics").body(Vec::new())?;
-        Ok(Traffic::parse(&self.lab.block_on(self.lab.kube().request_text(request))?))
+        Ok(Traffic::of(&ApiMetrics::read(self.lab)?))
     }
 
     /// Waits until nobody has written for 2.2 s. It follows the audit log, which costs the API server nothing.

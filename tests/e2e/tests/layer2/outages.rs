@@ -9,6 +9,7 @@ use e2e::faults::firewall::{Direction, Firewall};
 use e2e::faults::status;
 use e2e::harness::Test;
 use e2e::lab::Lab;
+use e2e::observers::api_metrics::{ApiMetrics, Sample};
 use e2e::observers::probe::report::Outage;
 use e2e::platform::served::{self, Served};
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE};
@@ -33,15 +34,10 @@ const MARKING: Duration = Duration::from_secs(12);
 /// How long Kubernetes' own components may take to refill their caches after a long outage. Their informers back off
 /// for up to a minute before they watch again, and for another minute before they list.
 const RECOVERY: Duration = Duration::from_secs(120);
-/// The metric labels of the watches from which Kubernetes decides whether a node is Ready and which pods get
-/// connections. Narrower watches of EndpointSlices are lbstack's own, and a restarted speaker may need fewer of them.
-const WATCHED: [&str; 5] = [
-    r#"resource="nodes""#,
-    r#"resource="leases""#,
-    r#"resource="pods""#,
-    r#"resource="services""#,
-    r#"resource="endpointslices",scope="cluster""#,
-];
+/// The watches from which Kubernetes decides whether a node is Ready and which pods get connections, by resource and
+/// scope. Narrower watches of EndpointSlices are lbstack's own, and a restarted speaker may need fewer of them.
+const WATCHED: [(&str, Option<&str>); 5] =
+    [("nodes", None), ("leases", None), ("pods", None), ("services", None), ("endpointslices", Some("cluster"))];
 /// Percentage of gossip datagrams that are dropped.
 const LOSS_PERCENT: u8 = 20;
 /// How many times the owner's node is marked NotReady.
@@ -56,7 +52,7 @@ fn without_api(lab: &Lab) -> Result<()> {
     let speaker = lab.pod_processes(NAMESPACE, &platform.speaker_pod(&owner)?, "lbstack")?;
     let (probe, _solicitor) = (served.probe()?, served.solicit()?);
     let watches = open_watches(lab)?;
-    ensure!(!watches.contains(&0), "the API server reports {watches:?} watches of {WATCHED:?}");
+    ensure!(!watches.contains(&0.0), "the API server reports {watches:?} watches of {WATCHED:?}");
     let unknown = status::unknown("the API server is down, or Kubernetes acts on stale caches");
     lab.control_plane().api_server().stop()?;
     let killed = served.mark()?;
@@ -100,7 +96,7 @@ fn without_api(lab: &Lab) -> Result<()> {
 }
 
 /// Waits until as many watches are open as `before` the outage, and then until the nodes and the served pods are Ready.
-fn wait_kubernetes(lab: &Lab, before: [u32; WATCHED.len()]) -> Result<()> {
+fn wait_kubernetes(lab: &Lab, before: [f64; WATCHED.len()]) -> Result<()> {
     until(&format!("{before:?} watches of {WATCHED:?}"), RECOVERY, || {
         let now = open_watches(lab)?;
         ensure!(now.iter().zip(&before).all(|(now, before)| now >= before), "{now:?} are open");
@@ -111,12 +107,12 @@ fn wait_kubernetes(lab: &Lab, before: [u32; WATCHED.len()]) -> Result<()> {
 }
 
 /// Counts the open watches for each entry of [`WATCHED`]. An informer keeps one open only while its cache is current.
-fn open_watches(lab: &Lab) -> Result<[u32; WATCHED.len()]> {
-    let metrics = lab.kubectl(&["get", "--raw", "/metrics"])?;
-    let is_watches = |line: &&str| line.starts_with("apiserver_longrunning_requests{") && line.contains("\"WATCH\"");
-    Ok(WATCHED.map(|labels| {
-        let series = metrics.lines().filter(is_watches).filter(|it| it.contains(&format!(",{labels}")));
-        series.filter_map(|line| line.rsplit(' ').next()?.parse::<u32>().ok()).sum()
+fn open_watches(lab: &Lab) -> Result<[f64; WATCHED.len()]> {
+    let metrics = ApiMetrics::read(lab)?;
+    let watches = Vec::from_iter(metrics.samples().filter(Sample::counts_watches));
+    Ok(WATCHED.map(|(resource, scope)| {
+        let of_resource = watches.iter().filter(|it| it.label("resource") == resource);
+        of_resource.filter(|it| scope.is_none_or(|scope| it.label("scope") == scope)).map(|it| it.value).sum()
     }))
 }
 
