@@ -148,16 +148,22 @@ string_enum! {
         /// `stack.profile: Production` or `stack.fastFailover.pods` in the chart's values.
         PermissionMissing = "PermissionMissing",
         /// Fewer than three speakers run, so no majority can confirm a death. Fix: add nodes, set `nodeRules`, or unset
-        /// `fastFailover.pods`. A stack with a profile does not report this.
+        /// `fastFailover.pods`. `profile: Production` does not report this.
         TooFewSpeakers = "TooFewSpeakers",
         /// The operator cannot reach the kubelets to confirm a death. Fix: open the kubelets' port to the operator's
         /// pods.
         KubeletsUnreachable = "KubeletsUnreachable",
         /// There are warnings. Fix: the message gives the fix of each.
         TrafficAtRisk = "TrafficAtRisk",
-        /// `rollout: Guarded` holds back a change that withdraws an announced address, or leaves a peer without a node.
-        /// Fix: correct the field in the message, label a node, or commit the ID as `spec.approved`.
+        /// The guard holds back a change that takes a subnet or a router from an address in use, or that announces a
+        /// hidden Service. Fix: correct the field in the message, label a node, or commit the ID as `spec.approved`.
         WouldWithdraw = "WouldWithdraw",
+        /// The stored configuration and its copy are lost, and the stack differs from the one that the speakers use. Fix:
+        /// revert the stack, or commit the ID in the message as `spec.approved`.
+        ConfigurationLost = "ConfigurationLost",
+        /// An event on the speakers' DaemonSet: the stack is gone, and its configuration stays active. Fix: restore the
+        /// stack, or uninstall lbstack.
+        NoStack = "NoStack",
     }
 }
 

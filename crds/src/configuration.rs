@@ -49,7 +49,7 @@ pub struct Content {
     /// `drainFor` in seconds. Use [`Content::drain_for`], which applies the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_for_seconds: Option<u64>,
-    /// What happens to the addresses in Service statuses when the stack is deleted.
+    /// What happens when the stack is deleted.
     #[serde(default)]
     pub on_deletion: OnDeletion,
     /// The pools, sorted by name. This includes removed pools that are still draining.

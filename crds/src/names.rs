@@ -13,6 +13,8 @@ pub const LOAD_BALANCER_CLASS: &str = "lbstack.dev/lbstack";
 pub mod object {
     /// The ConfigMap with the accepted configuration.
     pub const CONFIGURATION: &str = "lbstack-configuration";
+    /// A copy of [`CONFIGURATION`], from which a new leader restores it.
+    pub const CONFIGURATION_COPY: &str = "lbstack-configuration-copy";
     /// The key of the JSON document in [`CONFIGURATION`].
     pub const CONFIGURATION_KEY: &str = "configuration.json";
     /// The key of that ConfigMap that holds the turns of a staged rollout.

@@ -50,7 +50,7 @@ pub struct LoadBalancerStackSpec {
     /// above `0s` and up to `24h`. Default: `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_for: Option<String>,
-    /// What happens to the addresses in Service statuses when the stack is deleted.
+    /// What happens when the stack is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_deletion: Option<OnDeletion>,
     /// Which problems make the stack not Ready.
@@ -92,13 +92,11 @@ pub struct LoadBalancerStackSpec {
     /// membership protocol, also in a stack with BGP alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fast_failover: Option<FastFailover>,
-    /// Holds back a change that can take an address from a Service, stop an announcement, remove a peer or turn this
-    /// guard off, until `approved` names the ID of that change. Deleting the stack then leaves the speakers running.
-    /// Default: false.
+    /// Widens the guard to every change that can take an address from a Service, stop an announcement, remove a peer
+    /// or turn this field off, even if no Service is affected yet. It also overrides `onDeletion: Clear`. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_approval: Option<bool>,
-    /// The ID of the one change that `requireApproval` or `rollout: Guarded` lets through. The condition `Stalled`
-    /// and `lbstack plan` give it.
+    /// The ID of the one change that the guard lets through. The condition `Stalled` and `lbstack plan` give it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved: Option<String>,
     /// Gives the Kubernetes API a highly available address. Without `nodeRules`, kubelets, the service proxy and the
@@ -125,7 +123,8 @@ pub struct LoadBalancerStackSpec {
 
 /// The protections to turn on. A field that is set wins over the profile. `Recommended`: `rollout: Guarded` and
 /// `fastFailover.paths`, and only a preferred node preempts. `Production`: also `requireApproval`, `nodeRules`,
-/// `fastFailover.pods` and `speakers.drainOn.cordon`, for which the install must grant two privileges. Default: none.
+/// `fastFailover.pods` and `speakers.drainOn.cordon`, for which the install must grant two privileges. Default:
+/// `Recommended`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum Profile {
@@ -136,15 +135,15 @@ pub enum Profile {
 }
 
 /// How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others
-/// follow once it works there. `Guarded`: the operator also holds back a change that withdraws an announced address without
-/// saying so outright, or that leaves a peer without a node. `Immediate`: all nodes change at once. Default: `Staged`.
+/// follow once it works there. `Guarded`: the operator also holds back a change that takes a subnet or a router from an
+/// address in use, or that announces a hidden Service. `Immediate`: all nodes change at once. Default: `Guarded`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum Rollout {
-    /// An edit that resets BGP sessions goes to one node first.
+    /// An edit that resets BGP sessions goes to one node first. A stored configuration omits this value.
     #[default]
     Staged,
-    /// Like `Staged`, and a change that withdraws an announced address or leaves a peer without a node is held back.
+    /// Like `Staged`, and the guard is on.
     Guarded,
     /// All nodes change at once.
     Immediate,
@@ -179,7 +178,7 @@ pub struct FastFailover {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routes: Option<bool>,
     /// Moves addresses and routes away from a node that the probes show not to forward. It has no effect with
-    /// `reachabilityProbes: false`. Default: false.
+    /// `reachabilityProbes: false`. Default: true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paths: Option<bool>,
 }
@@ -222,7 +221,7 @@ named!(
 
 /// What happens to Services whose addresses are removed from the pools. `Drain`: they keep the addresses, which stay
 /// announced until they are released. `Renumber`: they get new addresses and keep the old ones for `drainFor`.
-/// `Release`: they lose the addresses. The last two act 2 s after the change is applied. Default: `Drain`.
+/// `Release`: they lose the addresses, which needs an approval. The last two act 2 s after the change is applied. Default: `Drain`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OnRemoval {
     /// They keep the addresses, which stay announced until they are released.
@@ -234,14 +233,14 @@ pub enum OnRemoval {
     Release,
 }
 
-/// What happens to the addresses in Service statuses when the stack is deleted. `Keep`: they stay, so that recreating
-/// the stack restores them all. `Clear`: those that lbstack wrote are removed 30 s later. Default: `Keep`.
+/// What happens when the stack is deleted. `Keep`: its last configuration stays active, so the addresses stay served.
+/// `Clear`: 30 s later, the speakers stop, and the addresses that lbstack wrote leave the Service statuses. Default: `Keep`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum OnDeletion {
-    /// They stay, so that recreating the stack restores them all.
+    /// The addresses stay served.
     #[default]
     Keep,
-    /// They are removed.
+    /// The speakers and the addresses are removed.
     Clear,
 }
 
@@ -306,8 +305,8 @@ pub struct SpeakersSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain_on: Option<DrainOn>,
     /// Whether a node that joins or returns takes over the layer-2 addresses for which it wins the election. If false,
-    /// the current owner keeps them. Default: true. With a `profile`, the default is that only a node with a higher
-    /// weight in `preferredNodeSelectors` takes them over, and that an address prefers a node with its pods.
+    /// the current owner keeps them. Default: only a node with a higher weight in `preferredNodeSelectors` takes them
+    /// over, and an address prefers a node with its pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preempt: Option<bool>,
     /// Regular expressions of interface names never to answer on, in addition to lo and the prefixes docker, cbr,

@@ -88,7 +88,9 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
               approved:
-                description: "The ID of the one change that `requireApproval` or `rollout: Guarded` lets through. The condition `Stalled` and `lbstack plan` give it."
+                description: >-
+                  The ID of the one change that the guard lets through. The condition `Stalled`
+                  and `lbstack plan` give it.
                 type: string
               bfdProfiles:
                 description: The BFD profiles, with the fields of a BFDProfile.
@@ -721,7 +723,7 @@ spec:
                   make the speakers run the membership protocol, also in a stack with BGP alone.
                 properties:
                   paths:
-                    description: "Moves addresses and routes away from a node that the probes show not to forward. It has no effect with `reachabilityProbes: false`. Default: false."
+                    description: "Moves addresses and routes away from a node that the probes show not to forward. It has no effect with `reachabilityProbes: false`. Default: true."
                     type: boolean
                   pods:
                     description: "Marks the pods of a dead node as not ready, which takes them out of their Services. The operator needs the permission to patch `pods/status`. With `nodeRules`, the speakers also avoid the pods of a failed node themselves, which needs no control plane. Default: false."
@@ -1053,13 +1055,13 @@ spec:
                 description: "Lets each speaker keep nftables rules on its node. They keep open TCP connections when traffic moves to another node, refuse wrong ports, answer ping, send replies to an advertisement's `gateways`, and forward the address of `apiServer` without the service proxy. The speakers run the membership protocol, and get the capability `NET_ADMIN`, which the install must allow. A change replaces the speaker pods. Default: false."
                 type: boolean
               onDeletion:
-                description: "What happens to the addresses in Service statuses when the stack is deleted. `Keep`: they stay, so that recreating the stack restores them all. `Clear`: those that lbstack wrote are removed 30 s later. Default: `Keep`."
+                description: "What happens when the stack is deleted. `Keep`: its last configuration stays active, so the addresses stay served. `Clear`: 30 s later, the speakers stop, and the addresses that lbstack wrote leave the Service statuses. Default: `Keep`."
                 enum:
                 - Keep
                 - Clear
                 type: string
               onRemoval:
-                description: "What happens to Services whose addresses are removed from the pools. `Drain`: they keep the addresses, which stay announced until they are released. `Renumber`: they get new addresses and keep the old ones for `drainFor`. `Release`: they lose the addresses. The last two act 2 s after the change is applied. Default: `Drain`."
+                description: "What happens to Services whose addresses are removed from the pools. `Drain`: they keep the addresses, which stay announced until they are released. `Renumber`: they get new addresses and keep the old ones for `drainFor`. `Release`: they lose the addresses, which needs an approval. The last two act 2 s after the change is applied. Default: `Drain`."
                 enum:
                 - Drain
                 - Renumber
@@ -1362,7 +1364,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               profile:
-                description: "The protections to turn on. A field that is set wins over the profile. `Recommended`: `rollout: Guarded` and `fastFailover.paths`, and only a preferred node preempts. `Production`: also `requireApproval`, `nodeRules`, `fastFailover.pods` and `speakers.drainOn.cordon`, for which the install must grant two privileges. Default: none."
+                description: "The protections to turn on. A field that is set wins over the profile. `Recommended`: `rollout: Guarded` and `fastFailover.paths`, and only a preferred node preempts. `Production`: also `requireApproval`, `nodeRules`, `fastFailover.pods` and `speakers.drainOn.cordon`, for which the install must grant two privileges. Default: `Recommended`."
                 enum:
                 - Recommended
                 - Production
@@ -1377,10 +1379,10 @@ spec:
                 - Strict
                 type: string
               requireApproval:
-                description: "Holds back a change that can take an address from a Service, stop an announcement, remove a peer or turn this guard off, until `approved` names the ID of that change. Deleting the stack then leaves the speakers running. Default: false."
+                description: "Widens the guard to every change that can take an address from a Service, stop an announcement, remove a peer or turn this field off, even if no Service is affected yet. It also overrides `onDeletion: Clear`. Default: false."
                 type: boolean
               rollout:
-                description: "How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others follow once it works there. `Guarded`: the operator also holds back a change that withdraws an announced address without saying so outright, or that leaves a peer without a node. `Immediate`: all nodes change at once. Default: `Staged`."
+                description: "How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others follow once it works there. `Guarded`: the operator also holds back a change that takes a subnet or a router from an address in use, or that announces a hidden Service. `Immediate`: all nodes change at once. Default: `Guarded`."
                 enum:
                 - Staged
                 - Guarded
@@ -1497,7 +1499,7 @@ spec:
                         type: integer
                     type: object
                   preempt:
-                    description: "Whether a node that joins or returns takes over the layer-2 addresses for which it wins the election. If false, the current owner keeps them. Default: true. With a `profile`, the default is that only a node with a higher weight in `preferredNodeSelectors` takes them over, and that an address prefers a node with its pods."
+                    description: "Whether a node that joins or returns takes over the layer-2 addresses for which it wins the election. If false, the current owner keeps them. Default: only a node with a higher weight in `preferredNodeSelectors` takes them over, and an address prefers a node with its pods."
                     type: boolean
                   priorityClassName:
                     description: "The priority class of the speaker pods. Default: `system-node-critical`."

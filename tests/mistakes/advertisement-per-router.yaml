@@ -3,7 +3,7 @@ apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata: {name: lbstack, namespace: lbstack-system}
 spec:
-  rollout: Guarded
+  onRemoval: Renumber
   pools:
     - {name: routed, addresses: [192.168.32.0/24]}
   bgpPeers:

@@ -34,11 +34,6 @@ impl Edit {
     pub(crate) fn parent(&self) -> &str {
         self.pointer.rsplit_once('/').map_or("", |(parent, _)| parent)
     }
-
-    /// Whether the edit adds this field to the document's root.
-    pub(crate) fn creates(&self, name: &str) -> bool {
-        self.kind == Kind::Add && self.pointer.strip_prefix('/') == Some(name)
-    }
 }
 
 /// The edits of one commit.

@@ -3,7 +3,6 @@ apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata: {name: lbstack, namespace: lbstack-system}
 spec:
-  rollout: Guarded
   onRemoval: Release
   loadBalancerClass: example.com/edge
   pools:

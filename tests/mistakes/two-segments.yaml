@@ -3,7 +3,6 @@ apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata: {name: lbstack, namespace: lbstack-system}
 spec:
-  rollout: Guarded
   pools:
     - {name: dmz, addresses: [198.51.100.16/28]}
     - {name: office, addresses: [192.0.2.240/28, "2001:db8:1::f000/116"]}

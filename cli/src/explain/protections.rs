@@ -116,7 +116,7 @@ impl<'a> Facts<'a> {
 
     fn guard(&self) -> Result<&'static str, Gap> {
         require_switch(self.content.rollout == Rollout::Guarded, "rollout: Guarded", "Recommended")?;
-        Ok("a change that would withdraw an address by mistake is held back")
+        Ok("a change that would withdraw an address in use is held back")
     }
 
     fn approval(&self) -> Result<&'static str, Gap> {

@@ -19,7 +19,7 @@ use operator_core::address::status::holdings::is_full;
 use operator_core::forecast::Forecast;
 use operator_core::problems::{self, Problem, ServiceState, needs_attention};
 use operator_core::reach::Reach;
-use operator_core::stack::configuration::approval;
+use operator_core::stack::configuration::missing;
 use operator_core::stack::status::degraded::NodesDown;
 use operator_core::stack::status::report::is_current;
 use serde::{Deserialize as _, Serialize};
@@ -220,12 +220,14 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
 }
 
 fn without_stack(live: &Installation<'_>, announcements: &Announcements) -> String {
-    if live.configuration.as_ref().is_some_and(|active| active.content.require_approval) {
-        approval::after_deletion()
-    } else if announcements.has_speakers() {
-        "the operator removes the speakers 30 s after a stack is deleted; restore the stack to keep them".to_owned()
-    } else {
+    if !announcements.has_speakers() {
         "no speaker runs and no address is announced".to_owned()
+    } else if live.configuration.as_ref().is_none_or(|active| missing::outlives_stack(&active.content)) {
+        missing::after_deletion()
+    } else {
+        "the stack had onDeletion: Clear, so the operator removes the speakers 30 s after its deletion; restore the stack \
+         to keep them"
+            .to_owned()
     }
 }
 

@@ -5,6 +5,7 @@ use std::fmt;
 
 use operator_core::simulation::Decision;
 use operator_core::stack::configuration::approval::api_server_losses;
+use operator_core::stack::configuration::missing::outlives_stack;
 use serde::Serialize;
 
 use super::announcements::{self, Node, Speakers, Withdrawal, content_of};
@@ -159,7 +160,12 @@ impl Plan {
 
         let mut note = |applies: bool, text: &str| self.notes.extend(applies.then(|| text.to_owned()));
         note(is_suspended, "The stack is suspended. Changes to the configuration take effect only when it is resumed.");
-        note(had_stack && !has_stack && !former.require_approval, "The stack is deleted, and its speakers with it.");
+        note(had_stack && !has_stack && !outlives_stack(former), "The stack is deleted, and its speakers with it.");
+        note(
+            had_stack && !has_stack && outlives_stack(former),
+            "The stack is deleted. The operator keeps its configuration and speakers, so these effects follow only when \
+             the Helm release or the CRD is removed too.",
+        );
         note(
             had_stack && configuration::prefers_other_nodes(former, next),
             "Addresses move to the nodes that preferredNodeSelectors ranks higher. Without nodeRules, that resets their connections.",

@@ -4,7 +4,7 @@ use std::iter::successors;
 use std::path::Path;
 
 use gitops::cluster::Layout;
-use operator_core::simulation::{Commit, Decision, Simulation};
+use operator_core::simulation::{Decision, Simulation};
 use operator_core::stack::configuration::accept::digest_of_offered;
 
 use super::announcements::content_of;
@@ -78,7 +78,7 @@ pub(super) fn fill(
     }
 
     new.admit(schemas, Some(&old).filter(|old| !old.has_errors()));
-    let after = simulation.apply(Commit { assumes_approval: true, ..world::changes(&simulation, &before, &old, &new) });
+    let after = simulation.apply(world::changes(&simulation, &before, &old, &new));
     new.report_evaluation(&after.evaluation);
     new.report(app_findings(&old, &new));
     if !new.has_errors() {
@@ -113,8 +113,10 @@ pub(super) fn fill(
         lines.extend(unmet.lines);
         plan.notes.extend(advice::notes(&lines, plan.unknown.removes, history.reader.options, [&old, &new]));
         plan.conclude(lines, effects);
-        approval::add_hold(plan, &simulation, [&running, &before, &after], &nodes);
-        approval::add(plan, &before, &after, new.stack().is_some());
+        // Only a stack can give an approval, and a suspended one changes nothing.
+        if new.commit().stack.is_some_and(|stack| !stack.is_suspended) {
+            approval::add(plan, &simulation, [&running, &before, &after], &nodes);
+        }
     }
     plan.findings = new.findings;
     Ok(())

@@ -1,4 +1,4 @@
-//! `plan` for a stack with `requireApproval` or `rollout: Guarded`.
+//! `plan` for a change that the guard holds back.
 
 use super::*;
 
@@ -119,4 +119,40 @@ fn loss_of_one_subnet_or_router_of_two_is_shown_and_held() {
         assert_eq!(checkout.plan("--services live.txt"), format!("3: withdraw 192.0.2.1 {way}"));
         checkout.run("plan --services live.txt").expect(3, &[place, cause, "`approved: change-"]);
     }
+}
+
+const PEER: &str = "bgpPeers: [{name: tor, myASN: 64500, peerASN: 64501, peerAddress: 192.0.2.254}]";
+
+/// The ID in the output of a plan.
+fn printed_id(text: &str) -> &str {
+    let (_, rest) = text.split_once("`approved: ").unwrap();
+    rest.split_once('`').unwrap().0
+}
+
+#[test]
+fn default_stack_prints_the_approval_of_a_deletion() {
+    let hiding = "l2Advertisements: [{name: lan, serviceSelectors: [{matchLabels: {expose: lan}}]}]";
+    for (deleted, outcome) in
+        [(PEER, "from router 192.0.2.254: peer tor is gone"), (hiding, "hidden address 192.0.2.1")]
+    {
+        let before = stack(&format!("{}, {deleted}", pool(1, 9)));
+        let checkout = Checkout::with(&[("stack.yaml", &before), ("web.yaml", &service("a", ""))]);
+        checkout.write("stack.yaml", &stack(&pool(1, 9)));
+        let held = checkout.run("plan --offline");
+        let id = printed_id(&held.expect(3, &[outcome, "holds the change back"]).text).to_owned();
+
+        checkout.write("stack.yaml", &stack(&format!("{}, approved: {id}", pool(1, 9))));
+        assert!(checkout.run("plan --offline").text.contains(&format!("the change is approved as {id}")));
+    }
+}
+
+#[test]
+fn plan_that_sees_no_service_prints_the_same_approval() {
+    let before = stack(&format!("{}, {PEER}", pool(1, 9)));
+    let ids = [String::new(), service("a", "")].map(|services| {
+        let checkout = Checkout::with(&[("stack.yaml", &before), ("web.yaml", &services)]);
+        checkout.write("stack.yaml", &stack(&pool(1, 9)));
+        printed_id(&checkout.run("plan --offline").text).to_owned()
+    });
+    assert_eq!(ids[0], ids[1]);
 }

@@ -64,7 +64,8 @@ fn source_ranges_may_only_grow() {
 
 #[test]
 fn turning_the_guard_off_is_disruptive() {
-    plan_of("profile-dropped", "").expect(3, &["turns the guard off", "Disruptive: "]);
+    plan_of("guard-turned-off", "").expect(3, &["turns the guard off", "Disruptive: "]);
+    plan_of("profile-dropped", "").expect(0, &["Safe: "]);
 }
 
 #[test]

@@ -13,9 +13,12 @@ use std::net::IpAddr;
 
 use crds::configuration::{Accepted, AcceptedPool, Content, Origin};
 use crds::speaker::Protocol;
+use crds::stack::{OnRemoval, Rollout};
 use crds::{BGPPeerSpec, resolve};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use resolved::{ConfiguredPeer, Family, InterfaceSelector, Labels, Pool, PoolIndex, PoolName, Selector, any_matches};
+
+use crate::address::is_buggy;
 
 mod announcers;
 pub mod compare;
@@ -131,6 +134,25 @@ impl<'a> Reach<'a> {
     /// The stack's `loadBalancerClass`.
     pub(crate) fn class(&self) -> &'a str {
         &self.content.load_balancer_class
+    }
+
+    /// Whether an edit that resets sessions reaches one node first.
+    pub(crate) fn is_staged(&self) -> bool {
+        self.content.rollout != Rollout::Immediate
+    }
+
+    /// Whether the holder of an address loses it under this configuration.
+    #[must_use]
+    pub fn releases(&self, address: IpAddr) -> bool {
+        let offers = |pool: &AcceptedPool| {
+            entry(pool, address).is_some() && !(pool.spec.avoid_buggy_ips == Some(true) && is_buggy(address))
+        };
+        self.content.on_removal == OnRemoval::Release && !self.pool(address).is_some_and(offers)
+    }
+
+    /// Whether the address is one of `spec.apiServer`.
+    pub(crate) fn is_of_api_server(&self, address: IpAddr) -> bool {
+        self.content.api_server.as_ref().is_some_and(|settings| settings.addresses.contains(&address))
     }
 
     pub(crate) fn of_protocol(&self, protocol: Protocol) -> impl Iterator<Item = &Advertisement<'a>> {

@@ -1,7 +1,8 @@
 //! The operator without a cluster: from manifests, Services, Nodes and the previous state to a decision.
 //!
 //! The operator reacts to watch events and waits for its writes. A [`Simulation`] runs the same evaluation, allocator
-//! and settle loop, completes every write at once, and returns the state to which the operator converges.
+//! and settle loop, completes every write at once, and returns the state to which the operator converges. It treats
+//! every commit as approved.
 
 use self::assumed::Assumed;
 use crate::address::allocator::driver::Driver;
@@ -57,8 +58,6 @@ pub struct Commit {
     pub services: Vec<ServiceFacts>,
     /// The Services that the commit deletes.
     pub deleted: Vec<ServiceKey>,
-    /// The commit takes effect even if `requireApproval` would hold it back.
-    pub assumes_approval: bool,
 }
 
 /// The state after a commit.
@@ -127,9 +126,8 @@ impl Simulation {
 
     /// Applies the configuration of a commit, then its Services.
     pub fn apply(&mut self, commit: Commit) -> Decision {
-        let Commit { stack, manifests, namespaces, services, deleted, assumes_approval } = commit;
-        let settings = Settings { assumes_approval, ..Settings::default() };
-        let approval = self.reconcile(stack.as_ref(), &manifests, settings).approval;
+        let Commit { stack, manifests, namespaces, services, deleted } = commit;
+        self.reconcile(stack.as_ref(), &manifests);
         for (name, labels) in namespaces {
             self.allocator.namespace(&name, Some(labels));
         }
@@ -145,7 +143,7 @@ impl Simulation {
         self.now += HORIZON;
         self.allocator.expire(self.now);
         self.settle(self.now);
-        let evaluation = Evaluation { approval, ..self.reconcile(stack.as_ref(), &manifests, settings) };
+        let evaluation = self.reconcile(stack.as_ref(), &manifests);
         Decision { evaluation, ..self.state() }
     }
 
@@ -172,20 +170,18 @@ impl Simulation {
         self.allocator.facts(key)
     }
 
-    /// Evaluates the manifests and allocates, until the configuration no longer changes. The approval in the result is
-    /// that of the first round, which makes the change.
-    fn reconcile(&mut self, stack: Option<&Stack>, manifests: &[Value], settings: Settings<'_>) -> Evaluation {
+    /// Evaluates the manifests and allocates, until the configuration no longer changes.
+    fn reconcile(&mut self, stack: Option<&Stack>, manifests: &[Value]) -> Evaluation {
         let presence = stack.map_or(StackPresence::Gone, StackPresence::Here);
         // A suspended stack freezes the configuration. Without one to freeze, the best guess is the stack's own.
         let is_frozen = stack.is_some_and(|stack| stack.is_suspended) && self.configuration.is_some();
-        let (mut round, mut approval) = (1, None);
+        let mut round = 1;
         loop {
             let (active, holdings) = (self.configuration.as_ref(), self.allocator.holdings());
-            let evaluation = evaluate(manifests, settings, presence, active, Some(&holdings));
-            approval = approval.or_else(|| evaluation.approval.clone());
+            let evaluation = evaluate(manifests, Settings::default(), presence, active, Some(&holdings));
             let wanted = evaluation.content.clone().map(|content| next(active, 0, content));
             if is_frozen || wanted.as_ref() == active || round == MAX_ROUNDS {
-                return Evaluation { approval, ..evaluation };
+                return evaluation;
             }
             self.assumed.extend(wanted.as_ref(), &mut self.allocator);
             self.allocator.configure(wanted.as_ref().unwrap_or(&empty_configuration(active, "")));

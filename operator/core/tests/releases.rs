@@ -5,11 +5,15 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use crds::stack::Rollout;
 use k8s_openapi::jiff::Timestamp;
+use operator_core::address::Holdings;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Ledger, ServiceFacts, ServiceKey};
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
-use operator_core::stack::configuration::active::Stored;
+use operator_core::stack::configuration::active::{Stored, next};
+use operator_core::stack::configuration::approval::History;
+use operator_core::stack::configuration::guard::{self, Surroundings};
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::input::password::{self, Passwords};
 use serde::Serialize;
@@ -60,14 +64,36 @@ fn assert_read_whole<T: Serialize + DeserializeOwned>(stored: &Value) {
 #[test]
 fn stored_stack_yields_the_stored_configuration() {
     for release in RELEASES {
-        let (mut decided, stored) = (decide(release, &[]).configuration.unwrap(), configuration(release));
-        // A guarded stack of 0.3.0 gets one new configuration, which only adds where the speakers run.
-        if stored.content.require_approval && stored.content.speaker_placement.is_none() {
-            assert!(decided.content.speaker_placement.take().is_some(), "{release}");
-            assert_eq!((decided.number, decided.content), (stored.number + 1, stored.content), "{release}");
-        } else {
-            assert_eq!(decided, stored, "{release}");
+        let (decided, stored) = (decide(release, &[]).configuration.unwrap(), configuration(release));
+        let mut expected = stored.content.clone();
+        // A guarded stack of 0.3.0 gets one new configuration, which adds where the speakers run.
+        if expected.require_approval && expected.speaker_placement.is_none() {
+            expected.speaker_placement = Some(Default::default());
         }
+        // So does a stack without a profile, which adds the switches of `Recommended`.
+        let spec = Stack::read(&fixture(release, "stack.json")).spec.unwrap();
+        if spec.profile.is_none() {
+            (expected.rollout, expected.fast_failover.paths) = (Rollout::Guarded, true);
+            expected.speakers.addresses_stay = true;
+            expected.speakers.returns_to_preferred = spec.speakers.is_none_or(|it| it.preempt.is_none());
+        }
+        assert_eq!(decided, next(Some(&stored), 0, expected), "{release}");
+    }
+}
+
+#[test]
+fn guard_holds_no_upgrade_back() {
+    for release in RELEASES {
+        let (decided, stored) = (decide(release, &[]), configuration(release));
+        let mut holdings = Holdings::default();
+        for (key, outcome) in &decided.services {
+            for address in &outcome.addresses {
+                holdings.by_address.entry(*address).or_default().push(key.clone());
+            }
+        }
+        let cluster = Surroundings { holdings: &holdings, nodes: None, is_held: false };
+        let hold = guard::check(&decided.evaluation, (&stored.content, &History::default()), cluster);
+        assert!(hold.is_none(), "{release}: {hold:?}");
     }
 }
 

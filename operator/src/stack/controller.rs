@@ -17,14 +17,15 @@ use crate::wake::Wake;
 use configure::{Configured, Pass};
 use crds::condition::Reason;
 use crds::configuration::Configuration;
-use crds::names::object::{CONFIGURATION, SPEAKER};
+use crds::names::object::{CONFIGURATION, CONFIGURATION_COPY, SPEAKER};
 use crds::{LoadBalancerStackSpec, schema};
 use operator_core::problems::Subject;
 use operator_core::stack::children::custom_resources::CrdAction;
 use operator_core::stack::children::daemonset::OwnPod;
 use operator_core::stack::children::plan::StepName;
 use operator_core::stack::configuration::active::Stored;
-use operator_core::stack::configuration::{StackPresence, empty_configuration};
+use operator_core::stack::configuration::approval::History;
+use operator_core::stack::configuration::{StackPresence, empty_configuration, missing};
 use operator_core::stack::input::election::{StackRole, elect};
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::object::{Kind, Owner, Ownership, is_leaving, is_ours};
@@ -59,6 +60,7 @@ pub(crate) struct Controller {
     own: Option<OwnPod>,
     node_rules: Permission,
     active: Option<Configuration>,
+    history: History,
     stored_number: u64,
     is_published: bool,
     secret_good_until: Option<Instant>,
@@ -67,7 +69,7 @@ pub(crate) struct Controller {
     removals: BTreeMap<Pass, (String, Instant)>,
     last_good: Option<(String, LoadBalancerStackSpec)>,
     failures: u32,
-    /// The event about the deletion of a guarded stack was emitted. Events expire, so each resync emits it again.
+    /// The event about the deletion of the stack was emitted. Events expire, so each resync emits it again.
     has_reported_deletion: bool,
 }
 
@@ -86,6 +88,7 @@ impl Controller {
             own: None,
             node_rules: Permission::default(),
             active: None,
+            history: History::default(),
             stored_number: 0,
             is_published: false,
             secret_good_until: None,
@@ -183,19 +186,24 @@ impl Controller {
         wake
     }
 
-    /// On the first call, publishes the stored configuration. It is active before anything is evaluated.
+    /// On the first call, publishes the stored configuration, or else its copy. It is active before anything is evaluated.
     fn publish_stored(&mut self) {
-        let found = self.cache.get(Watched::Objects(Kind::ConfigMap), &self.context.namespace, CONFIGURATION);
-        let stored = Stored::read(found);
+        let stored = self.stored(CONFIGURATION);
         self.stored_number = self.stored_number.max(stored.number());
         if self.is_published {
             return;
         }
         self.is_published = true;
-        if let Stored::Intact(configuration) = stored {
-            self.active = Some(*configuration);
-        }
+        self.active = stored.intact().or_else(|| self.stored(CONFIGURATION_COPY).intact());
         self.publish(None);
+    }
+
+    fn stored(&self, config_map: &str) -> Stored {
+        Stored::read(self.cache.get(Watched::Objects(Kind::ConfigMap), &self.context.namespace, config_map))
+    }
+
+    fn has_speakers(&self) -> bool {
+        self.cache.get(Watched::Objects(Kind::DaemonSet), &self.context.namespace, SPEAKER).is_some()
     }
 
     fn publish(&self, former: Option<&Configuration>) {
@@ -238,28 +246,32 @@ impl Controller {
 
     fn presence<'a>(&mut self, stack: Option<&'a Stack>, now: Instant, wake: &mut Wake) -> StackPresence<'a> {
         self.has_reported_deletion &= stack.is_none();
-        match (stack, self.gone_since) {
-            (Some(stack), _) => StackPresence::Here(stack),
-            (None, Some(since)) if since + self.context.adoption > now && self.has_traces_of_stack() => {
-                wake.at(since + self.context.adoption);
-                StackPresence::Grace
-            }
-            (None, _) if self.active.as_ref().is_some_and(|active| active.content.require_approval) => {
-                if !std::mem::replace(&mut self.has_reported_deletion, true) {
-                    self.reporter.guarded_deletion();
-                }
-                StackPresence::Grace
-            }
-            (None, _) => StackPresence::Gone,
+        if let Some(stack) = stack {
+            return StackPresence::Here(stack);
         }
+
+        let adoption_end = self.gone_since.map(|since| since + self.context.adoption);
+        if adoption_end > Some(now) && self.has_traces_of_stack() {
+            wake.at(adoption_end);
+            return StackPresence::Grace;
+        }
+
+        // The placeholder for a removed configuration still has its `onDeletion`.
+        let published = self.links.configuration.borrow().clone().unwrap_or_default();
+        if !self.has_speakers() || !missing::outlives_stack(&published.content) {
+            return StackPresence::Gone;
+        }
+        if !std::mem::replace(&mut self.has_reported_deletion, true) {
+            self.reporter.deleted_stack(&published.content);
+        }
+        StackPresence::Grace
     }
 
     /// Whether a deleted stack left objects for a successor to adopt. If not, there is nothing to wait for, and
     /// `--load-balancer-class` applies immediately.
     fn has_traces_of_stack(&self) -> bool {
         let mut objects = Kind::CONFIGURATION.into_iter().flat_map(|kind| self.cache.all(Watched::Objects(kind)));
-        let speakers = self.cache.get(Watched::Objects(Kind::DaemonSet), &self.context.namespace, SPEAKER);
-        self.last_good.is_some() || speakers.is_some() || objects.any(is_ours)
+        self.last_good.is_some() || self.has_speakers() || objects.any(is_ours)
     }
 
     /// Reconciles the CRDs. Returns true if anything was written.

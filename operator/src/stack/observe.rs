@@ -4,8 +4,8 @@ use crate::stack::cache::{Cache, Watched};
 use crds::names::object;
 use crds::stack::SpeakersSpec;
 use operator_core::address::Holdings;
-use operator_core::cluster::Node;
 use operator_core::cluster::placement::{is_selected, takes_speaker};
+use operator_core::cluster::{Node, Progress};
 use operator_core::json;
 use operator_core::reach;
 use operator_core::stack::children::api_server::ApiServers;
@@ -36,6 +36,7 @@ pub(crate) fn observed(cache: &Cache, namespace: &str) -> Observed {
         (Kind::Secret, object::MEMBERSHIP_SECRET),
         (Kind::Secret, object::BGP_PASSWORDS),
         (Kind::ConfigMap, object::CONFIGURATION),
+        (Kind::ConfigMap, object::CONFIGURATION_COPY),
         (Kind::Service, object::SPEAKERS_SERVICE),
         (Kind::Service, object::API_SERVER),
         (Kind::EndpointSlice, object::API_SERVER_SLICES[0]),
@@ -105,7 +106,11 @@ pub(crate) fn announcers(cache: &Cache, namespace: &str, spec: &SpeakersSpec, ho
         let speaker = cache.speakers.get(&node.name).filter(|_| is_selected(node, present));
         let interfaces = speaker.and_then(|speaker| speaker.interfaces.clone());
         let is_new = node.is_ready && !takes_speaker(node, present) && takes_speaker(node, &wanted);
-        (interfaces.is_some() || is_new).then(|| reach::Node::new(node, interfaces, present))
+        let sessions = speaker.into_iter().flat_map(|speaker| &speaker.progress);
+        let unproved = sessions.filter(|(_, progress)| **progress != Progress::Working);
+        let unproved_peers = unproved.map(|(peer, _)| peer.clone()).collect();
+        (interfaces.is_some() || is_new)
+            .then(|| reach::Node { unproved_peers, ..reach::Node::new(node, interfaces, present) })
     };
     nodes(cache, Some(holdings)).iter().filter_map(read).collect()
 }

@@ -14,7 +14,9 @@ use crate::stack::watch::{resource_of, stacks};
 use crate::stack::write::Writer;
 use crate::wake::Wake;
 use crds::condition::{self, ConditionType, Reason};
+use crds::configuration::Content;
 use crds::names::object::SPEAKER;
+use crds::stack::Profile;
 use crds::stack_status::Source;
 use crds::status::ObjectStatus;
 use crds::{Configuration, LoadBalancerStackStatus, support};
@@ -31,7 +33,7 @@ use operator_core::stack::children::inventory::Inventory;
 use operator_core::stack::children::node_rules;
 use operator_core::stack::configuration::Evaluation;
 use operator_core::stack::configuration::accept::DirectResult;
-use operator_core::stack::configuration::approval;
+use operator_core::stack::configuration::missing;
 use operator_core::stack::error::Scope;
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::object::{Kind, ObjectId, is_leaving, is_ours};
@@ -149,11 +151,11 @@ impl Reporter {
     }
 
     /// Reports that the speakers of a deleted stack keep running. The event is on their DaemonSet, as the stack is gone.
-    pub(crate) fn guarded_deletion(&self) {
-        let message = approval::after_deletion();
+    pub(crate) fn deleted_stack(&self, active: &Content) {
+        let message = missing::after_deletion();
         tracing::warn!("{message}");
         let speakers = reference::<DaemonSet>(&self.context.namespace, SPEAKER, None);
-        let reason = Reason::ApprovalRequired.as_str();
+        let reason = if active.require_approval { Reason::ApprovalRequired } else { Reason::NoStack }.as_str();
         self.context.recorder.publish(speakers, EventType::Warning, (reason, "Delete"), message);
     }
 
@@ -470,8 +472,8 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
     };
     let mut condition_updates = conditions::condition_updates(&outcome.applied, observed_state);
     condition_updates.push((ConditionType::NotYetSupported, not_yet_supported(stack, outcome)));
-    let has_profile = spec_of(stack, outcome).is_some_and(|spec| spec.profile.is_some());
-    let fast_failover = conditions::fast_failover(&outcome.fast_failover, observed_state, has_profile);
+    let is_production = spec_of(stack, outcome).is_some_and(|spec| spec.profile == Some(Profile::Production));
+    let fast_failover = conditions::fast_failover(&outcome.fast_failover, observed_state, is_production);
     condition_updates.push((ConditionType::FastFailoverUnavailable, fast_failover));
     let suspended = stack.is_suspended.then(|| ConditionUpdate::Is(true, Reason::Suspended, SUSPENDED.to_owned()));
     condition_updates.push((ConditionType::Suspended, suspended.unwrap_or(ConditionUpdate::Absent)));

@@ -18,6 +18,7 @@ mod cluster;
 mod draining;
 mod interrupted;
 mod memory;
+mod missing;
 mod neighbors;
 mod rollout;
 mod stackless;
@@ -30,6 +31,7 @@ const STACK: &str = "/apis/lbstack.dev/v1alpha1/namespaces/lb/loadbalancerstacks
 const POOL: &str = "/apis/lbstack.dev/v1alpha1/namespaces/lb/ipaddresspools/a";
 const OTHER_POOL: &str = "/apis/lbstack.dev/v1alpha1/namespaces/lb/ipaddresspools/b";
 const CONFIG: &str = "/api/v1/namespaces/lb/configmaps/lbstack-configuration";
+const COPY: &str = "/api/v1/namespaces/lb/configmaps/lbstack-configuration-copy";
 const SECRET: &str = "/api/v1/namespaces/lb/secrets/lbstack-membership";
 const SET: &str = "/apis/apps/v1/namespaces/lb/daemonsets/lbstack-speaker";
 const SLICE: &str = "/apis/discovery.k8s.io/v1/namespaces/lb/endpointslices/speakers";
@@ -50,6 +52,7 @@ async fn a_new_cluster_is_brought_up_in_the_order_of_dependency() {
         [
             "POST secrets/lbstack-membership",
             "PATCH ipaddresspools/a",
+            "PATCH configmaps/lbstack-configuration-copy",
             "PATCH configmaps/lbstack-configuration",
             "PATCH services/lbstack-speakers",
             "PATCH daemonsets/lbstack-speaker",
@@ -223,8 +226,9 @@ async fn a_stack_that_comes_back_in_time_under_another_name_adopts_everything() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_children_of_a_deleted_stack_are_removed_after_the_grace_but_crds_stay() {
+async fn on_deletion_clear_removes_the_children_after_the_grace_but_crds_stay() {
     let api = with_stack();
+    api.edit(STACK, |s| s["spec"]["onDeletion"] = json!("Clear"));
     let operator = Operator::start(&api).await;
     settle(&api).await;
     api.take_writes();
@@ -237,6 +241,7 @@ async fn the_children_of_a_deleted_stack_are_removed_after_the_grace_but_crds_st
         [
             "DELETE daemonsets/lbstack-speaker",
             "DELETE services/lbstack-speakers",
+            "DELETE configmaps/lbstack-configuration-copy",
             "DELETE configmaps/lbstack-configuration",
             "DELETE ipaddresspools/a",
             "DELETE secrets/lbstack-membership",

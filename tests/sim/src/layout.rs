@@ -136,7 +136,11 @@ impl Layout {
     /// Every stack drains on a cordon. Users without that setting add an annotation, which has the same effect.
     pub(crate) fn stack(&self, protections: Protections) -> Value {
         let mut spec = json!({"speakers": {"drainOn": {"cordon": true}}, "fastFailover": {"routes": self.outbids}});
-        if self.profile != Profile::None {
+        if self.profile == Profile::None {
+            spec["rollout"] = json!("Staged");
+            spec["fastFailover"]["paths"] = json!(false);
+            spec["speakers"]["preempt"] = json!(true);
+        } else {
             spec["profile"] = json!(format!("{:?}", self.profile));
         }
         if protections == Protections::Off {

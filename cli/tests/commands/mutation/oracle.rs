@@ -231,7 +231,7 @@ fn commit(cluster: &Cluster, former: &Cluster) -> Commit {
     let deleted = former.filter(|key| services.iter().all(|service| service.key != *key)).collect();
     let stack = of_kind(cluster, "LoadBalancerStack").next().map(Stack::read);
     let manifests = cluster.values().flatten().cloned().collect();
-    Commit { stack, manifests, namespaces, services, deleted, assumes_approval: true }
+    Commit { stack, manifests, namespaces, services, deleted }
 }
 
 /// The Services that select the pods of a Deployment. A Service without endpoints is not announced.

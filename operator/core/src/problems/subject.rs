@@ -38,7 +38,7 @@ impl Subject {
     /// The problem of an operator that has no stack.
     #[must_use]
     pub fn no_stack() -> Self {
-        Self::new("Stack", ConditionType::Ready.as_str(), "NoStack")
+        Self::new("Stack", ConditionType::Ready.as_str(), Reason::NoStack.as_str())
     }
 
     /// The stack's conditions, with `Degraded` split into its `warnings`, and the nodes that lack a speaker.

@@ -20,6 +20,7 @@ use super::{Advertisement, Path, Peer, Reach, Way};
 use crate::address::ServiceKey;
 use crate::cluster::{self, placement};
 
+mod exposures;
 mod losses;
 mod obstacles;
 
@@ -41,6 +42,8 @@ pub struct Node {
     pub taints: Vec<cluster::Taint>,
     /// Whether it is in service.
     pub state: NodeState,
+    /// The peers with which it has no working session that uses the active settings.
+    pub unproved_peers: BTreeSet<String>,
 }
 
 /// Whether a node is in service.
@@ -66,7 +69,7 @@ impl Node {
             (true, true) => NodeState::Serving,
         };
         let taints = node.taints.iter().filter(|taint| placement::is_tolerated(taint, pod)).cloned().collect();
-        Self { name: node.name.clone(), labels: node.labels.clone(), interfaces, taints, state }
+        Self { name: node.name.clone(), labels: node.labels.clone(), interfaces, taints, state, ..Self::default() }
     }
 
     /// The nodes on which the speakers' DaemonSet puts a pod.
@@ -98,6 +101,7 @@ pub struct SpeakerNodes<'r> {
 struct Speaker<'r> {
     name: &'r str,
     state: NodeState,
+    unproved_peers: BTreeSet<String>,
     labels: Labels,
     /// The exclude label keeps the node from announcing.
     is_excluded: bool,
@@ -117,6 +121,7 @@ impl<'r> SpeakerNodes<'r> {
         let speaker = |node: &&'r Node| Speaker {
             name: &node.name,
             state: node.state,
+            unproved_peers: node.unproved_peers.clone(),
             labels: node.labels.clone().into_iter().collect(),
             is_excluded: !settings.ignore_exclude_label && node.labels.contains_key(label::EXCLUDE_FROM_LOAD_BALANCERS),
             interfaces: node.interfaces.as_deref().map(|reported| interfaces(reported, &excluded)),
@@ -266,7 +271,7 @@ impl<'r> Announcers<'r> {
         outlets
     }
 
-    /// Finds those of the `covering` advertisements that use an outlet. The guard asks whether a commit deletes them.
+    /// Finds those of the `covering` advertisements that use an outlet.
     fn outlet(&self, speaker: &'r Speaker<'r>, via: Via<'r>, covering: &[usize]) -> Outlet<'r> {
         let uses = |it: &&Advertisement<'_>| match via {
             _ if self.nodes.are_known && !any_matches(&it.nodes, &speaker.labels) => false,
@@ -274,7 +279,8 @@ impl<'r> Announcers<'r> {
             Via::UnknownInterface => true,
             Via::Peer(peer) => reaches(it.listed_peers(), peer.name()),
         };
-        let (all, peer) = if let Via::Peer(peer) = via { (&self.bgp, Some(peer)) } else { (&self.layer2, None) };
+        let peer = via.peer();
+        let all = if peer.is_some() { &self.bgp } else { &self.layer2 };
         let paths = covering.iter().map(|at| all[*at]).filter(uses).map(|advertisement| Path { advertisement, peer });
         Outlet { speaker, via, paths: paths.collect() }
     }
@@ -282,7 +288,11 @@ impl<'r> Announcers<'r> {
 
 impl<'r> Via<'r> {
     fn way(self) -> Way<'r> {
-        if let Self::Peer(peer) = self { Way::Peer(peer.name()) } else { Way::Layer2 }
+        self.peer().map_or(Way::Layer2, |peer| Way::Peer(peer.name()))
+    }
+
+    fn peer(self) -> Option<&'r Peer<'r>> {
+        if let Self::Peer(peer) = self { Some(peer) } else { None }
     }
 }
 

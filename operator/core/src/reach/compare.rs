@@ -47,10 +47,14 @@ fn covers(wider: Path<'_, '_>, narrower: Path<'_, '_>) -> bool {
 /// Whether every session with a peer survives a change, or returns without a change on the router.
 #[must_use]
 pub fn keeps_sessions(old: &Peer<'_>, new: &Peer<'_>) -> bool {
+    includes(&new.resolved.node_selectors, &old.resolved.node_selectors) && is_accepted_by_router(old, new)
+}
+
+/// Whether a session with a peer survives an edit, or returns without a change on the router.
+#[must_use]
+pub fn is_accepted_by_router(old: &Peer<'_>, new: &Peer<'_>) -> bool {
     let (old, new) = (&old.resolved, &new.resolved);
-    includes(&new.node_selectors, &old.node_selectors)
-        && new.needs_password == old.needs_password
-        && reconnects(&old.config, &new.config)
+    new.needs_password == old.needs_password && reconnects(&old.config, &new.config)
 }
 
 /// Whether a router that accepted a session with the `old` settings accepts one with the `new` settings.

@@ -41,16 +41,19 @@ pub(super) fn materialised(ownership: &Ownership, spec: &LoadBalancerStackSpec) 
     children
 }
 
-/// The ConfigMap that activates `configuration`. It has no stack label, so that it survives renaming the stack.
-pub(super) fn config_map(ownership: &Ownership, configuration: &Configuration, turns: &Turns) -> Child {
+/// The copy of `configuration`, and the ConfigMap that activates it. They have no stack label, so that they survive
+/// renaming the stack.
+pub(super) fn config_maps(ownership: &Ownership, configuration: &Configuration, turns: &Turns) -> Vec<Child> {
     // This cannot fail, because the type has only string keys and no floating-point numbers.
     let text = serde_json::to_string(configuration).unwrap_or_default();
     let ownership = Ownership { stack: None, ..ownership.clone() };
     let mut data = json!({object::CONFIGURATION_KEY: text});
+    let copy = ownership.child(Kind::ConfigMap, object::CONFIGURATION_COPY, json!({"data": data}));
+
     if !turns.nodes.is_empty() {
         data[object::TURNS_KEY] = json!(turns).to_string().into();
     }
-    ownership.child(Kind::ConfigMap, object::CONFIGURATION, json!({"data": data}))
+    vec![copy, ownership.child(Kind::ConfigMap, object::CONFIGURATION, json!({"data": data}))]
 }
 
 /// The speakers' headless Service. Its EndpointSlices show which are Ready, and where Prometheus can scrape them.

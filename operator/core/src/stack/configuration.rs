@@ -1,13 +1,14 @@
-//! Turns what users wrote into the configuration that is to be active: merge, accept, then check the approval.
+//! Turns what users wrote into the configuration that is to be active: merge, then accept. The [`guard`] then
+//! decides whether it may replace the active one.
 
 pub mod accept;
 pub mod active;
 pub mod approval;
 pub mod guard;
+pub mod missing;
 mod profile;
 
 use self::accept::{AcceptInput, DirectResult, StackPart, accept};
-use self::approval::Approval;
 use super::error::ValidationError;
 use super::input::manifests::{Manifests, Stack, direct_objects, documents};
 use super::input::password::Passwords;
@@ -29,8 +30,6 @@ pub struct Settings<'a> {
     pub load_balancer_class: &'a str,
     /// The operator runs outside a pod, so the stack must name the speakers' image.
     pub needs_image: bool,
-    /// A change that `requireApproval` would hold back is let through, so that `lbstack plan` can show its effect.
-    pub assumes_approval: bool,
 }
 
 /// Whether there is a stack.
@@ -38,10 +37,18 @@ pub struct Settings<'a> {
 pub enum StackPresence<'a> {
     /// This stack is active.
     Here(&'a Stack),
-    /// The stack was deleted a moment ago, or while it had `requireApproval`. Its part of the configuration stays.
+    /// The stack was deleted, and its part of the configuration stays.
     Grace,
     /// There is no stack.
     Gone,
+}
+
+impl<'a> StackPresence<'a> {
+    /// The active stack, if there is one.
+    #[must_use]
+    pub const fn stack(self) -> Option<&'a Stack> {
+        if let Self::Here(stack) = self { Some(stack) } else { None }
+    }
 }
 
 /// The result of [`evaluate`].
@@ -59,16 +66,20 @@ pub struct Evaluation {
     pub direct: Vec<DirectResult>,
     /// The passwords of the peers that were accepted as written.
     pub passwords: Passwords,
-    /// The approval that the change needs, if it needs one.
-    pub approval: Option<Approval>,
 }
 
 impl Evaluation {
+    /// The value of `spec.approved`, if the stack is valid and has one.
+    #[must_use]
+    pub fn approved(&self) -> Option<&str> {
+        self.spec.as_ref()?.approved.as_deref().map(str::trim).filter(|given| !given.is_empty())
+    }
+
     /// Keeps the whole active configuration, passwords included. A valid direct object gets no result, because its
     /// latest version may be part of the change.
-    fn hold(&mut self, active: &Content, error: ValidationError) {
+    fn hold(&mut self, active: Option<&Content>, error: ValidationError) {
         self.spec = None;
-        self.content = Some(active.clone());
+        self.content = active.cloned();
         self.errors.push(error);
         self.direct.retain(|result| result.error.is_some());
         self.passwords.clear();
@@ -88,7 +99,7 @@ pub fn evaluate(
     let class = settings.load_balancer_class;
     // Until a stack is accepted, the operator's default class applies.
     let empty = Content { load_balancer_class: class.to_owned(), ..Content::default() };
-    let title = if let StackPresence::Here(stack) = presence { stack.title() } else { String::new() };
+    let title = presence.stack().map(Stack::title).unwrap_or_default();
     let mut warnings = Vec::new();
     let (merged, mut errors) = match presence {
         StackPresence::Here(stack) => match merged(manifests, settings, stack, &mut warnings) {
@@ -121,29 +132,13 @@ pub fn evaluate(
         StackPresence::Grace => active.is_some() || !direct.is_empty(),
         StackPresence::Gone => !direct.is_empty(),
     };
-    let approval =
-        Approval::needed(present, &accepted.content, spec.as_ref().and_then(|spec| spec.approved.as_deref()));
-    let refusal = approval.as_ref().filter(|_| !settings.assumes_approval).and_then(|needed| needed.refusal(&title));
     let content = is_wanted.then_some(accepted.content);
-    let mut evaluation = Evaluation {
-        spec,
-        content,
-        errors,
-        warnings,
-        direct: accepted.direct,
-        passwords: accepted.passwords,
-        approval,
-    };
-    if let Some(error) = refusal {
-        evaluation.hold(present, error);
-    }
-    evaluation
+    Evaluation { spec, content, errors, warnings, direct: accepted.direct, passwords: accepted.passwords }
 }
 
 /// The operator's namespace, which is the active stack's. A stack that is read from a file may not name it.
 fn namespace<'a>(presence: StackPresence<'a>, present: &'a Content) -> &'a str {
-    let named =
-        if let StackPresence::Here(stack) = presence { stack.object["metadata"]["namespace"].as_str() } else { None };
+    let named = presence.stack().and_then(|stack| stack.object["metadata"]["namespace"].as_str());
     named.or(present.api_server.as_ref().map(|active| active.namespace.as_str())).unwrap_or(DEFAULT_NAMESPACE)
 }
 

@@ -19,8 +19,8 @@ use operator_core::stack::children::daemonset;
 use operator_core::stack::children::diff::prune;
 use operator_core::stack::children::plan::{Plan, PlanInput, StepName, plan};
 use operator_core::stack::configuration::accept::{digest_of_offered, takes_from_holders};
-use operator_core::stack::configuration::active::{Stored, next};
-use operator_core::stack::configuration::{Evaluation, Settings, StackPresence, evaluate, guard};
+use operator_core::stack::configuration::active::next;
+use operator_core::stack::configuration::{Evaluation, Settings, StackPresence, evaluate, guard, missing};
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::input::password;
 use operator_core::stack::object::{Kind, ObjectId, Ownership};
@@ -67,7 +67,7 @@ impl Controller {
     ) -> Configured {
         let holdings = self.links.holdings.borrow().clone();
         let holdings = holdings.as_deref();
-        let evaluation = self.evaluate(presence, holdings);
+        let evaluation = self.evaluate(presence, presence.stack(), holdings);
         applied.errors.clone_from(&evaluation.errors);
         applied.warnings.clone_from(&evaluation.warnings);
         let is_good = evaluation.errors.is_empty();
@@ -76,7 +76,7 @@ impl Controller {
         if !is_good || applied.errors.is_empty() {
             return done;
         }
-        let kept = self.evaluate(StackPresence::Grace, holdings);
+        let kept = self.evaluate(StackPresence::Grace, presence.stack(), holdings);
         let mut again = ApplyResults::default();
         let attempt = Attempt { pass: Pass::AsBefore, presence, evaluation: kept, holdings };
         let mut done = self.activate(attempt, ownership, &mut again, wake).await;
@@ -95,10 +95,10 @@ impl Controller {
         self.carry_out(&plan, None, false, applied).await;
     }
 
-    /// Evaluates everything that users wrote, with this operator's settings.
-    fn evaluate(&self, presence: StackPresence<'_>, holdings: Option<&Holdings>) -> Evaluation {
+    /// Evaluates everything that users wrote, with this operator's settings, and applies the guard.
+    fn evaluate(&self, presence: StackPresence<'_>, stack: Option<&Stack>, holdings: Option<&Holdings>) -> Evaluation {
         let Context { load_balancer_class, pod_name, .. } = &self.context;
-        let settings = Settings { load_balancer_class, needs_image: pod_name.is_none(), assumes_approval: false };
+        let settings = Settings { load_balancer_class, needs_image: pod_name.is_none() };
         let mut evaluation = evaluate(&self.cache, settings, presence, self.active.as_ref(), holdings);
         let active = self.active.as_ref().map(|active| &active.content);
         if let Some(content) = &mut evaluation.content {
@@ -106,12 +106,21 @@ impl Controller {
             content.password_revision =
                 password::revision(&self.collected_passwords(), revision, &evaluation.passwords);
         }
-        if let (StackPresence::Here(stack), Some(active), Some(holdings)) = (presence, active, holdings) {
+        let Some(holdings) = holdings.filter(|_| !matches!(presence, StackPresence::Gone)) else { return evaluation };
+
+        if let Some(active) = active {
             let speakers = evaluation.spec.as_ref().map(daemonset::settings).unwrap_or_default();
             let nodes = observe::announcers(&self.cache, &self.context.namespace, &speakers, holdings);
-            guard::apply(&mut evaluation, stack, active, holdings, &nodes);
+            guard::apply(&mut evaluation, stack, (active, &self.history), holdings, &nodes);
+        } else if self.has_lost_configuration() && !holdings.by_address.is_empty() {
+            missing::hold_after_loss(&mut evaluation, stack);
         }
         evaluation
+    }
+
+    /// Whether speakers use a configuration that this operator does not have.
+    fn has_lost_configuration(&self) -> bool {
+        self.active.is_none() && self.has_speakers() && !observe::acting(&self.cache).is_empty()
     }
 
     fn collected_passwords(&self) -> password::Passwords {
@@ -144,7 +153,7 @@ impl Controller {
         applied: &mut ApplyResults,
         wake: &mut Wake,
     ) -> Configured {
-        let stack = if let StackPresence::Here(stack) = presence { Some(stack) } else { None };
+        let stack = presence.stack();
         let least = self.least_number(stack);
         let wanted = evaluation.content.clone().map(|content| next(self.active.as_ref(), least, content));
         let evaluated_good = stack.zip(evaluation.spec.as_ref()).map(|(stack, spec)| (stack.uid.clone(), spec.clone()));
@@ -206,7 +215,8 @@ impl Controller {
         let Some((present, wanted)) = change else {
             self.removals.remove(&pass);
             // The guard also covers the speakers' placement, which is not part of the digest.
-            return holdings.is_none() && self.active.as_ref().is_some_and(|it| it.content.rollout == Rollout::Guarded);
+            let is_guarded = self.active.as_ref().is_some_and(|it| it.content.rollout == Rollout::Guarded);
+            return holdings.is_none() && (is_guarded || self.has_lost_configuration());
         };
         let Some(holdings) = holdings else { return true };
         let offered = digest_of_offered(&wanted.content);
@@ -295,14 +305,16 @@ impl Controller {
 
     /// Activates the configuration in the ConfigMap if it is the `wanted` one.
     fn adopt_stored(&mut self, wanted: Option<&Configuration>) {
-        let found = self.cache.get(Watched::Objects(Kind::ConfigMap), &self.context.namespace, CONFIGURATION);
-        let Stored::Intact(stored) = Stored::read(found) else { return };
+        let Some(stored) = self.stored(CONFIGURATION).intact() else { return };
         if wanted.is_some_and(|wanted| wanted.digest == stored.digest && wanted.number == stored.number)
-            && self.active.as_ref() != Some(&*stored)
+            && self.active.as_ref() != Some(&stored)
         {
             tracing::info!(number = stored.number, digest = stored.digest, "activated a configuration");
             self.stored_number = self.stored_number.max(stored.number);
-            self.active = Some(*stored);
+            if let Some(former) = &self.active {
+                self.history.record(&former.content, &stored.content);
+            }
+            self.active = Some(stored);
             self.publish(None);
         }
     }

@@ -96,7 +96,8 @@ pub(super) fn play_speaker(api: &Api) {
         api.edit(SET, |s| s["status"] = json!({"observedGeneration": set["metadata"]["generation"]}));
     }
     if let Some(number) = api.get(CONFIG).and_then(|c| configuration(&c)["number"].as_u64()) {
-        api.put(SPEAKER, json!({"status": {"configuration": number}}));
+        let member = api.get(SPEAKER).map(|speaker| speaker["status"]["member"].clone());
+        api.put(SPEAKER, json!({"status": {"configuration": number, "member": member}}));
     }
 }
 

@@ -72,6 +72,7 @@ async fn a_secret_created_with_a_lost_response_is_found() {
 async fn deleted_stack_is_removed_completely_despite_a_failed_request() {
     for lost in ["DELETE daemonsets", "customresourcedefinitions/loadbalancerstacks"] {
         let api = with_stack();
+        api.edit(STACK, |stack| stack["spec"]["onDeletion"] = json!("Clear"));
         let operator = Operator::start(&api).await;
         settle(&api).await;
         api.remove(STACK);

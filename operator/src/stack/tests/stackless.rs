@@ -50,7 +50,7 @@ async fn the_class_of_a_stack_counts_while_there_is_one() {
     api.put(STACK, stack(json!({"loadBalancerClass": "example.org/stack", "speakers": image})));
     settle(&api).await;
     assert_eq!(operator.class().as_deref(), Some("example.org/stack"));
-    set_spec(&api, json!({"speakers": image}));
+    set_spec(&api, json!({"speakers": image, "onDeletion": "Clear"}));
     settle(&api).await;
     assert_eq!(operator.class().as_deref(), Some(""), "a stack that names none serves Services that name none");
     api.remove(STACK);
@@ -72,8 +72,7 @@ async fn an_invalid_first_stack_does_not_change_the_class() {
 #[tokio::test(start_paused = true)]
 async fn a_deleted_stack_keeps_its_class_for_its_services() {
     let api = cluster();
-    let spec =
-        json!({"loadBalancerClass": "example.org/stack", "pools": [{"name": "a", "addresses": ["192.0.2.0/28"]}]});
+    let spec = json!({"loadBalancerClass": "example.org/stack", "onDeletion": "Clear", "pools": [{"name": "a", "addresses": ["192.0.2.0/28"]}]});
     api.put(STACK, stack(spec));
     let operator = Operator::start(&api).await;
     settle(&api).await;

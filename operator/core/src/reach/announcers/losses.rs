@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::rc::Rc;
 
+use crds::ip_address_pool::Advertise;
 use crds::speaker::Protocol;
 use ipnet::IpNet;
 use resolved::paths::Interface;
 use resolved::{Family, Target, any_matches};
 
 use super::{Announcement, Announcers, Holders, NodeState, Outlet, Speaker, SpeakerNodes, Via};
-use crate::reach::{Path, Peer, Way};
+use crate::reach::compare::is_accepted_by_router;
+use crate::reach::{Advertisement, Path, Peer, Way};
 use crate::text::{listed, named};
 
 /// The speakers before and after a change.
@@ -35,10 +37,8 @@ pub struct Loss<'r> {
     pub paths: Vec<Path<'r, 'r>>,
     /// The places that the address has afterwards with this protocol.
     pub remaining: Rc<[String]>,
-    /// The address gets a router that it did not have.
-    pub(crate) gains_router: bool,
     /// The address was answered only outside its own subnet, and the change repairs that.
-    pub(crate) gains_own_subnet: bool,
+    pub(crate) is_repair: bool,
     /// Only nodes that are down or leaving led there, and the change no longer selects them.
     pub(crate) retires_nodes: bool,
     /// The selector or interface that the change has broken, if there is one.
@@ -81,9 +81,7 @@ impl<'r> Comparison<'r> {
             return Vec::new();
         }
         let remaining: Rc<[String]> = after.keys().cloned().collect();
-        let gains_router = protocol == Protocol::Bgp && after.values().any(|outlets| !had.reaches(outlets));
-        let is_on_link = |it: &Announcement<'_>| it.outlets.iter().any(|outlet| outlet.via.is_on_link(address));
-        let gains_own_subnet = protocol == Protocol::Layer2 && !is_on_link(had) && is_on_link(has);
+        let is_repair = protocol == Protocol::Layer2 && repairs_layer2(address, had, has);
         let known = self.old.obstacles(address, protocol, had);
         let mut obstacles = self.new.obstacles(address, protocol, has);
         obstacles.retain(|(_, text)| known.iter().all(|(_, old)| old != text));
@@ -102,13 +100,55 @@ impl<'r> Comparison<'r> {
                 protocol,
                 paths: paths.into_values().collect(),
                 remaining: Rc::clone(&remaining),
-                gains_router,
-                gains_own_subnet,
+                is_repair,
                 retires_nodes: outlets.iter().all(|outlet| self.retires(outlet)),
                 obstacle,
             }
         };
         lost.into_iter().map(loss).collect()
+    }
+
+    /// Whether every node still announces an address to each subnet and router to which it did.
+    pub(crate) fn keeps_paths(&self, address: IpAddr, [former, holders]: [&Holders<'_>; 2]) -> bool {
+        let (had, has) = (self.old.announcement(address, former), self.new.announcement(address, holders));
+        let is_repair = repairs_layer2(address, &had, &has);
+        had.outlets.iter().all(|outlet| {
+            (is_repair && outlet.via.way() == Way::Layer2) || has.outlets.iter().any(|now| now.continues(outlet))
+        })
+    }
+
+    /// The routers that an address loses if they refuse an edited peer, each with the name of that peer. The staged
+    /// rollout cannot protect them, because no node would keep a session with the old settings.
+    pub(crate) fn unstaged_routers(
+        &self,
+        address: IpAddr,
+        [former, holders]: [&Holders<'_>; 2],
+    ) -> Vec<(String, &'r str)> {
+        let (had, has) = (self.old.announcement(address, former), self.new.announcement(address, holders));
+        let is_staged = self.new.nodes.reach.is_staged();
+        if is_staged && !self.new.nodes.are_known {
+            return Vec::new();
+        }
+
+        let mut routers = Vec::new();
+        for (router, before) in had.places(address, Protocol::Bgp) {
+            // Settings that work nowhere have nothing to lose, and the edit may be their fix.
+            let works =
+                |it: &Outlet<'_>| it.via.peer().is_some_and(|peer| !it.speaker.unproved_peers.contains(peer.name()));
+            if !before.iter().any(|outlet| works(outlet)) {
+                continue;
+            }
+
+            let mut after = Vec::from_iter(&has.outlets);
+            after.retain(|now| before.iter().any(|was| now.is_to_place_of(was)));
+            let staying = after.iter().filter(|now| before.iter().any(|was| now.continues(was)));
+            let staying = BTreeSet::from_iter(staying.map(|it| it.speaker.name));
+            if (is_staged && staying.len() > 1) || after.iter().any(|now| now.is_accepted(&before, is_staged)) {
+                continue;
+            }
+            routers.extend(after.first().and_then(|it| it.via.peer()).map(|peer| (router, peer.name())));
+        }
+        routers
     }
 
     /// Whether the outlet's node is down or leaving, and the change takes it out of a selector.
@@ -128,8 +168,21 @@ impl<'r> Comparison<'r> {
         if let Some(obstacle) = &loss.obstacle {
             return obstacle.clone();
         }
+        if old.is_of_api_server(address) && !new.is_of_api_server(address) {
+            return "spec.apiServer no longer has the address".to_owned();
+        }
+        if new.releases(address) {
+            return "no pool offers the address, and spec.onRemoval is Release".to_owned();
+        }
         if holders.is_empty() {
             return format!("spec.loadBalancerClass {:?} is not the class of the Service", new.class());
+        }
+        if let Some(pool) = new.pool(address).filter(|pool| pool.spec.advertise == Some(Advertise::None)) {
+            return format!("pool {} has advertise: None", pool.name);
+        }
+        let mut peers = loss.paths.iter().filter_map(|path| path.peer);
+        if let Some(peer) = peers.find(|peer| new.successors(peer).next().is_none()) {
+            return format!("peer {} is gone, and no other peer has that router", peer.name());
         }
         let (pool, is_total) = (new.pool(address).map_or("", |pool| &pool.name), loss.remaining.is_empty());
         let known = if is_total { BTreeSet::new() } else { old.why_no_path(address, former, loss.protocol) };
@@ -171,13 +224,47 @@ impl<'r> Announcement<'r> {
 
     /// Whether some node announces the address to the place of these outlets of another configuration.
     fn reaches(&self, place: &[&Outlet<'_>]) -> bool {
-        let mut pairs = place.iter().flat_map(|theirs| self.outlets.iter().map(move |ours| (ours, theirs)));
-        pairs.any(|(ours, theirs)| match (ours.via, theirs.via) {
+        place.iter().any(|theirs| self.outlets.iter().any(|ours| ours.is_to_place_of(theirs)))
+    }
+}
+
+/// Whether an address was answered only outside its own subnet, and now is answered there. Or layer 2 only stood in
+/// for a BGP advertisement without a peer, and that peer has arrived.
+fn repairs_layer2(address: IpAddr, had: &Announcement<'_>, has: &Announcement<'_>) -> bool {
+    let is_on_link = |it: &Announcement<'_>| it.outlets.iter().any(|outlet| outlet.via.is_on_link(address));
+    let is_routed = |it: &Announcement<'_>| it.ways.iter().any(|way| *way != Way::Layer2);
+    let (layer2, bgp): (Vec<&Advertisement<'_>>, Vec<_>) =
+        had.advertisements.iter().partition(|it| it.protocol() == Protocol::Layer2);
+    let stood_in = layer2.iter().all(|it| it.implicit.is_some()) && bgp.iter().any(|it| it.implicit.is_none());
+    !is_on_link(had) && (is_on_link(has) || (stood_in && is_routed(has)))
+}
+
+impl Outlet<'_> {
+    /// Whether it leads to the same subnet or router as an outlet of another configuration.
+    fn is_to_place_of(&self, other: &Outlet<'_>) -> bool {
+        match (self.via, other.via) {
             (Via::Peer(a), Via::Peer(b)) => is_same_router(a, b),
             (Via::Peer(_), _) | (_, Via::Peer(_)) => false,
-            (Via::Interface(a), Via::Interface(b)) => is_same_segment((ours.speaker, a), (theirs.speaker, b)),
+            (Via::Interface(a), Via::Interface(b)) => is_same_segment((self.speaker, a), (other.speaker, b)),
             (Via::UnknownInterface, _) | (_, Via::UnknownInterface) => true,
-        })
+        }
+    }
+
+    /// Whether the router of the outlets `before` needs no change for this session. The staged renumbering of a router
+    /// counts too, because it needs no approval.
+    fn is_accepted(&self, before: &[&Outlet<'_>], is_staged: bool) -> bool {
+        let Some(new) = self.via.peer() else { return false };
+        let own = before.iter().find(|was| self.continues(was)).and_then(|was| was.via.peer());
+        match own {
+            Some(old) if is_staged && !new.resolved.config.has_same_router(&old.resolved.config) => true,
+            Some(old) => is_accepted_by_router(old, new),
+            None => before.iter().filter_map(|was| was.via.peer()).any(|old| is_accepted_by_router(old, new)),
+        }
+    }
+
+    /// Whether it also starts at the same node.
+    fn continues(&self, other: &Outlet<'_>) -> bool {
+        self.speaker.name == other.speaker.name && self.is_to_place_of(other)
     }
 }
 

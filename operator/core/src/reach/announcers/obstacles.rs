@@ -1,4 +1,4 @@
-//! Explains why no node announces an address, or connects to a peer.
+//! Explains why no node announces an address.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use crds::speaker::Protocol;
 use resolved::paths::Obstacle;
-use resolved::{Family, Labels, Selector, any_matches};
+use resolved::{Family, Labels, Operator, Requirement, Selector, any_matches};
 
 use super::{Announcement, Announcers, Holders, Speaker, SpeakerNodes, admits};
-use crate::reach::{Path, Peer, Reach, Way};
+use crate::reach::{Path, Reach};
 use crate::text::{listed, named};
 
 const SPEAKER: &str = "node with a speaker";
@@ -34,14 +34,6 @@ impl<'r> Announcers<'r> {
         };
         let advertisements = found.advertisements.iter().filter(|it| *are_known && it.protocol() == protocol);
         advertisements.flat_map(|it| reach.paths(it, Family::of(address))).filter_map(explain).collect()
-    }
-}
-
-impl SpeakerNodes<'_> {
-    /// Why no node connects to the peer, if none does.
-    pub(crate) fn why_no_session(&self, peer: &Peer<'_>) -> Option<String> {
-        let speakers = self.are_known.then_some(&self.speakers)?;
-        unmatched_nodes(&Way::Peer(peer.name()).to_string(), &peer.resolved.node_selectors, speakers)
     }
 }
 
@@ -88,9 +80,24 @@ fn unmatched(field: &str, selectors: &[Selector], noun: &str, objects: &[&Labels
     let mut requirements = selectors.iter().flat_map(|selector| &selector.requirements);
     let written = listed(&Vec::from_iter(requirements.clone().map(ToString::to_string)));
     let unmet = requirements.find(|requirement| !objects.iter().any(|labels| requirement.holds(labels)));
-    let labels = objects.iter().flat_map(|labels| labels.iter()).map(|(key, value)| format!("{key}={value}"));
-    let hint = unmet.map(|unmet| nearest(&unmet.to_string(), labels)).unwrap_or_default();
+    let hint = unmet.and_then(|unmet| nearest_label(unmet, objects)).unwrap_or_default();
     Some(format!("the {field} ({written}) match no {noun}{hint}"))
+}
+
+/// Suggests a label whose key or value is similar to that of the requirement.
+fn nearest_label(unmet: &Requirement, objects: &[&Labels]) -> Option<String> {
+    let has_similar_value = |value: &str| match &unmet.operator {
+        Operator::In(values) => values.iter().any(|written| is_similar(written, value)),
+        Operator::NotIn(_) | Operator::Exists | Operator::DoesNotExist => false,
+    };
+    let labels = objects.iter().flat_map(|labels| labels.iter());
+    let similar = labels.filter(|(key, value)| is_similar(&unmet.key, key) || has_similar_value(value));
+    nearest(&unmet.to_string(), similar.map(|(key, value)| format!("{key}={value}")))
+}
+
+/// Whether one text may be a typo of the other. It may have one wrong character in four, and at most two.
+fn is_similar(written: &str, present: &str) -> bool {
+    strsim::osa_distance(&written.to_lowercase(), &present.to_lowercase()) <= (written.len() / 4).min(2)
 }
 
 /// `admitted` are the nodes that the path selects and that the exclude label leaves.
@@ -109,11 +116,12 @@ fn unfit_nodes(path: Path<'_, '_>, admitted: &[(&Speaker<'_>, Option<Obstacle>)]
     if answers && names.is_empty() {
         return None;
     }
-    let (present, patterns) = (present.into_iter(), wanted.describe_patterns().filter(|_| !answers));
+    let (present, patterns) = (present.iter().copied(), wanted.describe_patterns().filter(|_| !answers));
     let parts = names.first().map(|_| named("interface", &names)).into_iter().chain(patterns);
     let missing = match names.iter().map(String::as_str).chain(wanted.patterns()).next() {
         Some(first) => {
-            let hint = if names.is_empty() { among(present) } else { nearest(first, present) };
+            let similar = present.clone().filter(|name| !names.is_empty() && is_similar(first, name));
+            let hint = nearest(first, similar).unwrap_or_else(|| among(present));
             Vec::from_iter(parts).join(" or ") + &hint
         }
         None => "an interface for the address that speakers.excludeInterfaces leaves".to_owned(),
@@ -121,13 +129,13 @@ fn unfit_nodes(path: Path<'_, '_>, admitted: &[(&Speaker<'_>, Option<Obstacle>)]
     Some(format!("no node that {advertisement} selects has {missing}"))
 }
 
-/// A pattern has no nearest match, so its hint lists the interfaces.
+/// The hint for a pattern, and for a name that no interface resembles.
 fn among<'a>(present: impl Iterator<Item = &'a str>) -> String {
     let names = Vec::from_iter(BTreeSet::from_iter(present).into_iter().map(str::to_owned));
     if names.is_empty() { String::new() } else { format!("; those nodes have {}", listed(&names)) }
 }
 
-fn nearest(written: &str, present: impl Iterator<Item = impl AsRef<str> + Ord>) -> String {
+fn nearest(written: &str, present: impl Iterator<Item = impl AsRef<str> + Ord>) -> Option<String> {
     let nearest = BTreeSet::from_iter(present).into_iter().min_by_key(|it| strsim::osa_distance(written, it.as_ref()));
-    nearest.map(|nearest| format!("; the nearest match is {}", nearest.as_ref())).unwrap_or_default()
+    nearest.map(|nearest| format!("; the nearest match is {}", nearest.as_ref()))
 }

@@ -5,7 +5,7 @@
 
 use crate::stack::children::api_server::ApiServers;
 use crate::stack::children::daemonset::{OwnPod, settings, speakers};
-use crate::stack::children::{config_map, headless_service, materialised, membership_secret, node_rules, passwords};
+use crate::stack::children::{config_maps, headless_service, materialised, membership_secret, node_rules, passwords};
 use crate::stack::input::password::Passwords;
 use crate::stack::object::{Child, Kind, ObjectId, Ownership};
 use crds::configuration::{Content, Turns};
@@ -110,7 +110,7 @@ pub fn plan(input: PlanInput<'_>) -> Plan {
         steps.push((StepName::Objects, materialised(ownership, spec)));
     }
     if let Some(configuration) = configuration {
-        steps.push((StepName::Configuration, vec![config_map(ownership, configuration, turns)]));
+        steps.push((StepName::Configuration, config_maps(ownership, configuration, turns)));
     }
     if let Some(spec) = spec {
         let settings = settings(spec);

@@ -36,7 +36,7 @@ pub enum StackPart<'a> {
         /// The merged spec.
         spec: &'a LoadBalancerStackSpec,
     },
-    /// Keep the stack's active part, because the stack could not be merged or was deleted a moment ago.
+    /// Keep the stack's active part, because the stack could not be merged or was deleted.
     Kept,
     /// There is no stack.
     Gone {

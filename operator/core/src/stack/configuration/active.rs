@@ -38,6 +38,12 @@ impl Stored {
         }
     }
 
+    /// The configuration, if it is intact.
+    #[must_use]
+    pub fn intact(self) -> Option<Configuration> {
+        if let Self::Intact(configuration) = self { Some(*configuration) } else { None }
+    }
+
     /// The number that the next configuration must exceed.
     #[must_use]
     pub fn number(&self) -> u64 {

@@ -1,14 +1,15 @@
-//! What `spec.profile` stands for. A released profile never changes, because an upgrade must not change a stack.
+//! What `spec.profile` stands for. Unset, it is `Recommended`.
+//!
+//! A released profile never changes, because an upgrade must not change a stack.
 
 use crds::LoadBalancerStackSpec;
 use crds::stack::{Profile, Rollout};
 
 /// Gives each unset switch the value of the profile.
 pub(super) fn resolve(spec: &mut LoadBalancerStackSpec) {
-    let Some(profile) = spec.profile else { return };
     spec.rollout.get_or_insert(Rollout::Guarded);
     spec.fast_failover.get_or_insert_default().paths.get_or_insert(true);
-    if profile == Profile::Production {
+    if spec.profile == Some(Profile::Production) {
         spec.require_approval.get_or_insert(true);
         spec.node_rules.get_or_insert(true);
         spec.fast_failover.get_or_insert_default().pods.get_or_insert(true);
@@ -18,7 +19,7 @@ pub(super) fn resolve(spec: &mut LoadBalancerStackSpec) {
 
 /// Whether only a preferred node preempts. [`resolve`] cannot write this, because `speakers.preempt` is a boolean.
 pub(super) fn returns_to_preferred(spec: &LoadBalancerStackSpec) -> bool {
-    spec.profile.is_some() && spec.speakers.as_ref().is_none_or(|speakers| speakers.preempt.is_none())
+    spec.speakers.as_ref().is_none_or(|speakers| speakers.preempt.is_none())
 }
 
 #[cfg(test)]
@@ -37,7 +38,7 @@ mod tests {
 
     #[test]
     fn profile_stands_for_its_switches() {
-        assert_eq!(resolved("{}"), spec("{}"));
+        assert_eq!(resolved("{}"), resolved("profile: Recommended"));
         assert_eq!(resolved("profile: Recommended"), spec("{rollout: Guarded, fastFailover: {paths: true}}"));
         let production = "{rollout: Guarded, requireApproval: true, nodeRules: true, \
                           fastFailover: {paths: true, pods: true}, speakers: {drainOn: {cordon: true}}}";
@@ -56,9 +57,9 @@ mod tests {
     }
 
     #[test]
-    fn addresses_return_to_a_preferred_node_only_under_a_profile_without_preempt() {
+    fn addresses_return_to_a_preferred_node_only_without_preempt() {
         assert!(returns_to_preferred(&spec("profile: Recommended")));
         assert!(!returns_to_preferred(&spec("{profile: Recommended, speakers: {preempt: false}}")));
-        assert!(!returns_to_preferred(&spec("{}")));
+        assert!(returns_to_preferred(&spec("{}")));
     }
 }

@@ -397,16 +397,20 @@ fn counted(number: usize, noun: &str) -> String {
 }
 
 /// The condition `FastFailoverUnavailable`, from the one about `marking`. The node rule needs no majority, so where it
-/// works, a small cluster has nothing to fix. Nor has one with a profile, which asks only for what the cluster can have.
+/// works, a small cluster has nothing to fix. Nor has one with `Production`, which asks only for what the cluster can have.
 #[must_use]
-pub fn fast_failover(marking: &ConditionUpdate, observed: &ObservedState<'_>, has_profile: bool) -> ConditionUpdate {
+pub fn fast_failover(marking: &ConditionUpdate, observed: &ObservedState<'_>, is_production: bool) -> ConditionUpdate {
     let mut notes = observed.holdings.iter().flat_map(|holdings| &holdings.warnings);
     let avoids_pods =
         observed.has_node_rules && notes.all(|it| it.reason != AnnouncementReason::PodsNotAvoided.as_str());
     let lacks_majority = matches!(marking, ConditionUpdate::Is(_, Reason::TooFewSpeakers, _));
     let is_small =
         lacks_majority || observed.fleet.wanted.len() + observed.fleet.down.len() < MIN_SPEAKERS_FOR_MAJORITY;
-    if (lacks_majority && avoids_pods) || (has_profile && is_small) { ConditionUpdate::Absent } else { marking.clone() }
+    if (lacks_majority && avoids_pods) || (is_production && is_small) {
+        ConditionUpdate::Absent
+    } else {
+        marking.clone()
+    }
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use operator_core::address::status::reachable::DesiredReachability;
 use operator_core::address::{Announcements, Holdings, Protocol, ServiceKey, ServicePort};
 use operator_core::cluster::{self as nodes, Node};
 use operator_core::paths::Paths;
+use operator_core::stack::configuration::approval::History;
 use operator_core::stack::configuration::{Settings, StackPresence, active, evaluate, guard};
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::rollout::{Participant, Stager};
@@ -114,10 +115,9 @@ impl Leader {
         }
 
         let stack = Stack::read(&api.stack);
-        let settings = Settings { assumes_approval: api.is_stack_approved, ..Settings::default() };
         let mut evaluation = evaluate(
             &[] as &[Value],
-            settings,
+            Settings::default(),
             StackPresence::Here(&stack),
             Some(&api.configuration),
             Some(&self.holdings),
@@ -126,7 +126,15 @@ impl Leader {
             let interfaces = cache.speakers.get(&node.name)?.member.as_ref()?.interfaces.clone();
             Some(reach::Node::new(node, Some(interfaces), &Value::Null))
         });
-        guard::apply(&mut evaluation, &stack, &api.configuration.content, &self.holdings, &Vec::from_iter(announcers));
+        let mut active = api.configuration.content.clone();
+        active.require_approval &= !api.is_stack_approved;
+        guard::apply(
+            &mut evaluation,
+            Some(&stack),
+            (&active, &History::default()),
+            &self.holdings,
+            &Vec::from_iter(announcers),
+        );
         let Some(content) = evaluation.content else { return };
         if !evaluation.errors.is_empty() {
             return;

@@ -2,6 +2,7 @@ use super::*;
 use crate::address::Unannounced;
 use crate::json::name;
 use crate::simulation::{Commit, Decision, Inputs, Simulation};
+use crate::stack::configuration::approval;
 use crate::stack::input::manifests::Stack;
 use crate::stack::object::Owner;
 use crate::testing::epoch;
@@ -199,9 +200,8 @@ fn losing_an_address_or_a_port_needs_an_approval_and_gaining_one_does_not() {
     let guarded = |section: Value| json!({"requireApproval": true, "pools": around(), "apiServer": section});
     let losses = |old: Value, new: Value| {
         let mut cluster = cluster();
-        cluster.apply(commit(&guarded(old)));
-        let approval = cluster.apply(commit(&guarded(new))).evaluation.approval;
-        approval.iter().flat_map(|it| &it.losses).map(ToString::to_string).collect::<Vec<_>>()
+        let [old, new] = [old, new].map(|it| cluster.apply(commit(&guarded(it))).configuration.unwrap().content);
+        approval::required(&old, &new).iter().map(ToString::to_string).collect::<Vec<_>>()
     };
     let full = || json!({"addresses": [ADDRESS], "extraPorts": [9345]});
     assert_eq!(losses(Value::Null, full()), [""; 0]);
@@ -221,8 +221,9 @@ fn approval_id_does_not_depend_on_the_namespace() {
             ..Commit::default()
         };
         let mut cluster = cluster();
-        cluster.apply(commit(with_address(json!({"requireApproval": true}))));
-        cluster.apply(commit(json!({"requireApproval": true}))).evaluation.approval.unwrap().id
+        let specs = [with_address(json!({"requireApproval": true})), json!({"requireApproval": true})];
+        let [old, new] = specs.map(|spec| cluster.apply(commit(spec)).configuration.unwrap().content);
+        approval::id(&old, &new, None)
     };
     assert_eq!(id(json!({"name": "main"})), id(json!({"name": "main", "namespace": "lb"})));
 }

@@ -70,7 +70,10 @@ fn each_step_holds_its_objects_and_what_is_named_comes_first() {
             "BGPAdvertisement public"
         ]
     );
-    assert_eq!(ids(&plan, StepName::Configuration), ["ConfigMap lbstack-configuration"]);
+    assert_eq!(
+        ids(&plan, StepName::Configuration),
+        ["ConfigMap lbstack-configuration-copy", "ConfigMap lbstack-configuration"]
+    );
     assert_eq!(ids(&plan, StepName::Speakers), ["Service lbstack-speakers", "DaemonSet lbstack-speaker"]);
 }
 
@@ -137,7 +140,7 @@ fn without_a_stack_only_the_configuration_is_planned() {
         own: &own(),
     });
     let kinds: Vec<_> = direct.ids().into_iter().map(|id| id.kind).collect();
-    assert_eq!(kinds, [Kind::ConfigMap]);
+    assert_eq!(kinds, [Kind::ConfigMap; 2]);
 }
 
 #[test]

@@ -82,7 +82,7 @@ impl fmt::Display for Loss {
 }
 
 /// The losses of replacing `old` by `new`.
-pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
+pub(in crate::stack::configuration) fn between(old: &Content, new: &Content) -> Vec<Loss> {
     let (before, after) = (Reach::new(old), Reach::new(new));
     let of_peers: Vec<_> = before.peers().iter().map(|peer| (peer.name(), of_peer(peer, &after))).collect();
     // The loss of a peer is named once, and not again for each pool.
@@ -97,7 +97,7 @@ pub(super) fn between(old: &Content, new: &Content) -> Vec<Loss> {
         (new.load_balancer_class != old.load_balancer_class, Loss::Class),
         (!keeps_interfaces_and_nodes(&old.speakers, &new.speakers), Loss::Speakers),
         (placements.is_some_and(|(old, new)| !keeps_speakers(old, new)), Loss::Placement),
-        (old.api_server.is_some() && old.node_rules && !new.node_rules, Loss::NodeRules),
+        (drops_rules_of_api_server(old, new), Loss::NodeRules),
         (!new.require_approval, Loss::Guard),
     ];
     losses.extend(settings.into_iter().filter_map(|(applies, loss)| applies.then_some(loss)));
@@ -112,6 +112,11 @@ pub fn of_api_server(old: &Content, new: &Content) -> Vec<Loss> {
     let addresses = old.addresses.iter().filter(|it| new.is_none_or(|new| !new.addresses.contains(it)));
     let ports = old.extra_ports.iter().filter(|it| new.is_some_and(|new| !new.extra_ports.contains(it)));
     addresses.copied().map(Loss::ApiServerAddress).chain(ports.copied().map(Loss::ApiServerPort)).collect()
+}
+
+/// Whether the node rules end that may forward the API server's address while the cluster starts.
+pub(in crate::stack::configuration) const fn drops_rules_of_api_server(old: &Content, new: &Content) -> bool {
+    old.api_server.is_some() && old.node_rules && !new.node_rules
 }
 
 /// Orders the policies by how soon a Service loses a removed address.

@@ -1,10 +1,48 @@
 use super::*;
 use crate::address::{ServiceFacts, ServiceKey};
+use crate::reach::Node;
 use crate::simulation::{Commit, Decision, Inputs, Simulation};
+use crate::stack::configuration::{Settings, StackPresence, evaluate, guard};
 use crate::stack::input::manifests::Stack;
 use crate::testing::epoch;
+use crds::condition::Reason;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
+
+/// A simulation behind the guard. Its one node has the label `rack=a` and the interface `eth0`.
+struct Cluster {
+    simulation: Simulation,
+    history: History,
+}
+
+impl Cluster {
+    fn new(inputs: Inputs) -> Self {
+        Self { simulation: Simulation::new(inputs, epoch(), Timestamp::UNIX_EPOCH), history: History::default() }
+    }
+
+    fn state(&self) -> Decision {
+        self.simulation.state()
+    }
+
+    fn apply(&mut self, commit: Commit) -> Decision {
+        let Some(active) = self.state().configuration else { return self.simulation.apply(commit) };
+        let interfaces = json!([{"name": "eth0", "mac": "", "carrier": true, "subnets": ["192.0.2.0/24"]}]);
+        let labels = [("rack".into(), "a".into())].into();
+        let nodes = [Node { labels, interfaces: serde_json::from_value(interfaces).unwrap(), ..Node::default() }];
+        let (stack, holdings) = (commit.stack.as_ref(), self.simulation.holdings());
+        let presence = stack.map_or(StackPresence::Grace, StackPresence::Here);
+        let mut evaluation =
+            evaluate(&commit.manifests[..], Settings::default(), presence, Some(&active), Some(&holdings));
+        guard::apply(&mut evaluation, stack, (&active.content, &self.history), &holdings, &nodes);
+        if !evaluation.errors.is_empty() {
+            return Decision { evaluation, ..self.state() };
+        }
+
+        let decision = self.simulation.apply(commit);
+        self.history.record(&active.content, &decision.configuration.as_ref().unwrap().content);
+        decision
+    }
+}
 
 /// A guarded stack with one pool, changed by a JSON merge of its top-level fields.
 fn guarded(fields: &Value) -> Value {
@@ -26,23 +64,24 @@ fn commit(spec: &Value) -> Commit {
 }
 
 /// A cluster with this stack, whose Services hold the lowest addresses.
-fn running(spec: &Value, services: &[&str]) -> Simulation {
+fn running(spec: &Value, services: &[&str]) -> Cluster {
     let service =
         |name: &&str| ServiceFacts { key: ServiceKey::new("web", name), load_balancer: true, ..Default::default() };
     let inputs = Inputs { services: services.iter().map(service).collect(), ..Inputs::default() };
-    let mut simulation = Simulation::new(inputs, epoch(), Timestamp::UNIX_EPOCH);
-    assert_eq!(simulation.apply(commit(spec)).evaluation.errors, []);
-    simulation
+    let mut cluster = Cluster::new(inputs);
+    assert_eq!(cluster.apply(commit(spec)).evaluation.errors, []);
+    cluster
 }
 
+/// The ID in the message of a held change.
 fn id(decision: &Decision) -> String {
-    decision.evaluation.approval.as_ref().unwrap().id.clone()
+    let why = &decision.evaluation.errors[0].why;
+    why[why.find("change-").unwrap()..][.."change-".len() + ID_DIGITS].to_owned()
 }
 
 fn losses(old: &Value, new: &Value) -> Vec<String> {
-    let decision = running(&guarded(old), &[]).apply(Commit { assumes_approval: true, ..commit(&guarded(new)) });
-    assert_eq!(decision.evaluation.errors, []);
-    decision.evaluation.approval.iter().flat_map(|approval| &approval.losses).map(ToString::to_string).collect()
+    let [old, new] = [old, new].map(|fields| running(&guarded(fields), &[]).state().configuration.unwrap().content);
+    required(&old, &new).iter().map(ToString::to_string).collect()
 }
 
 fn shrunk() -> Value {
@@ -86,7 +125,7 @@ fn the_id_does_not_depend_on_services_or_draining_ranges() {
     let old = guarded(&json!({"pools": [pool("next", "198.51.100.0/28")]}));
     let new = guarded(&json!({"pools": [pool("next", "198.51.100.0/29")]}));
     let mut live = running(&guarded(&json!({})), &["a", "b"]);
-    let draining = live.apply(Commit { assumes_approval: true, ..commit(&old) });
+    let draining = live.simulation.apply(commit(&old));
     assert_eq!(draining.configuration.unwrap().content.pools[0].draining.len(), 2);
     assert_eq!(id(&live.apply(commit(&new))), id(&running(&old, &[]).apply(commit(&new))));
 }
@@ -94,7 +133,7 @@ fn the_id_does_not_depend_on_services_or_draining_ranges() {
 #[test]
 fn only_the_guard_of_the_active_configuration_counts() {
     let unguarded = guarded(&json!({"requireApproval": false}));
-    assert_eq!(running(&unguarded, &[]).apply(commit(&shrunk())).evaluation.approval, None);
+    assert_eq!(running(&unguarded, &[]).apply(commit(&shrunk())).evaluation.errors, []);
     assert_eq!(losses(&json!({}), &json!({"requireApproval": false})), ["turns requireApproval off"]);
 }
 
@@ -245,34 +284,141 @@ fn id_of_one_placement_approves_no_other() {
 }
 
 /// A cluster whose configuration 0.3.0 wrote for this stack.
-fn upgraded(spec: &Value) -> Simulation {
+fn upgraded(spec: &Value) -> Cluster {
     let content = Content { speaker_placement: None, ..running(spec, &[]).state().configuration.unwrap().content };
     let configuration = Some(crate::stack::configuration::active::next(None, 0, content));
-    Simulation::new(Inputs { configuration, ..Inputs::default() }, epoch(), Timestamp::UNIX_EPOCH)
+    Cluster::new(Inputs { configuration, ..Inputs::default() })
 }
 
 #[test]
 fn upgrade_records_the_placement_without_an_approval() {
     let spec = guarded(&json!({"speakers": {"nodeSelector": {"rack": "a"}}}));
     let decision = upgraded(&spec).apply(commit(&spec));
-    assert_eq!(decision.evaluation.approval, None);
+    assert_eq!(decision.evaluation.errors, []);
     assert!(decision.configuration.unwrap().content.speaker_placement.is_some());
 }
 
 /// Each `id` in the file is what `lbstack plan` of 0.3.0 printed for the change from `old` to `new`.
 #[test]
 fn id_that_0_3_0_printed_approves_the_same_change() {
+    let with_defaults_of_0_3_0 = |fields: &Value| {
+        let mut spec = guarded(fields);
+        spec["rollout"] = json!("Staged");
+        spec["fastFailover"]["paths"] = json!(false);
+        if spec["speakers"]["preempt"].is_null() {
+            spec["speakers"]["preempt"] = json!(true);
+        }
+        spec
+    };
     let changes: Vec<Value> = serde_json::from_str(include_str!("ids-0.3.0.json")).unwrap();
     assert!(!changes.is_empty());
     for change in changes {
-        let (old, mut new) = (guarded(&change["old"]), guarded(&change["new"]));
-        new["approved"] = change["id"].clone();
+        let [old, new] = [&change["old"], &change["new"]].map(with_defaults_of_0_3_0);
         for mut cluster in [running(&old, &[]), upgraded(&old)] {
-            let evaluation = cluster.apply(commit(&new)).evaluation;
-            assert!(evaluation.approval.unwrap().is_given(), "{change}");
-            assert_eq!(evaluation.errors, []);
+            let [active, wanted] = [&cluster, &running(&new, &[])].map(|it| it.state().configuration.unwrap().content);
+            assert_eq!(super::id(&active, &wanted, None), change["id"], "{change}");
+            assert_eq!(cluster.apply(commit(&approved(&new, change["id"].as_str().unwrap()))).evaluation.errors, []);
         }
     }
+}
+
+fn approved(spec: &Value, id: &str) -> Value {
+    let mut spec = spec.clone();
+    spec["approved"] = json!(id);
+    spec
+}
+
+fn separate(kind: &str, name: &str, spec: Value) -> Value {
+    json!({"apiVersion": "lbstack.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec})
+}
+
+fn separate_peer(name: &str, address: &str) -> Value {
+    separate("BGPPeer", name, json!({"myASN": 64500, "peerASN": 64501, "peerAddress": address}))
+}
+
+#[test]
+fn approval_of_a_commit_holds_in_every_order_of_its_objects() {
+    let (tor, new_pool) = (
+        separate_peer("tor", "192.0.2.254"),
+        separate("IPAddressPool", "extra", json!({"addresses": ["198.51.100.0/28"]})),
+    );
+    for require_approval in [false, true] {
+        let spec = guarded(&json!({"requireApproval": require_approval}));
+        let start = || {
+            let mut cluster = running(&spec, &["a"]);
+            cluster.apply(Commit { manifests: vec![tor.clone()], ..commit(&spec) });
+            cluster
+        };
+        let id = id(&start().apply(Commit { manifests: vec![new_pool.clone()], ..commit(&spec) }));
+
+        let steps = ["approve", "add the pool", "delete the peer"];
+        for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]].map(|it| it.map(|at| steps[at]))
+        {
+            let (mut cluster, mut spec, mut manifests) = (start(), spec.clone(), vec![tor.clone()]);
+            for step in order {
+                match step {
+                    "approve" => spec = approved(&spec, &id),
+                    "add the pool" => manifests.push(new_pool.clone()),
+                    _ => manifests.retain(|it| *it != tor),
+                }
+                cluster.apply(Commit { manifests: manifests.clone(), ..commit(&spec) });
+            }
+            let active = cluster.state().configuration.unwrap().content;
+            assert_eq!((active.pools.len(), active.bgp_peers.len()), (2, 0), "{order:?}");
+        }
+    }
+}
+
+#[test]
+fn used_approval_lets_no_later_removal_through() {
+    for require_approval in [false, true] {
+        let with = |peers: Value| guarded(&json!({"requireApproval": require_approval, "bgpPeers": peers}));
+        let mut cluster = running(&with(json!([peer("old", "192.0.2.254")])), &["a"]);
+        let id = id(&cluster.apply(commit(&with(json!([])))));
+        let without_peers = approved(&with(json!([])), &id);
+        assert_eq!(cluster.apply(commit(&without_peers)).evaluation.errors, []);
+
+        let mut misplaced = without_peers.clone();
+        misplaced["speakers"] = json!({"nodeSelector": {"rack": "b"}});
+        assert_eq!(cluster.apply(commit(&misplaced)).evaluation.errors.len(), 1);
+        assert_eq!(
+            cluster.apply(commit(&approved(&with(json!([peer("new", "192.0.2.253")])), &id))).evaluation.errors,
+            []
+        );
+        assert_eq!(cluster.apply(commit(&without_peers)).evaluation.errors.len(), 1);
+    }
+}
+
+fn is_held(old: &Value, new: &Value, services: &[&str]) -> bool {
+    let errors = running(&guarded(old), services).apply(commit(&guarded(new))).evaluation.errors;
+    assert!(errors.iter().all(|error| error.reason == Reason::ApprovalRequired), "{errors:?}");
+    !errors.is_empty()
+}
+
+#[test]
+fn repair_needs_no_approval_and_its_reverse_does() {
+    let rack = |name: &str| json!([{"matchLabels": {"rack": name}}]);
+    let layer2 = |field: &str, value: Value| json!({"l2Advertisements": [{"name": "lan", field: value}]});
+    for (broken, repaired) in [
+        (layer2("interfaces", json!(["eht0"])), layer2("interfaces", json!(["eth0"]))),
+        (layer2("interfaces", json!(["eht0"])), json!({})),
+        (layer2("nodeSelectors", rack("aa")), layer2("nodeSelectors", rack("a"))),
+        (layer2("serviceSelectors", rack("a")), layer2("serviceSelectors", json!([]))),
+        (with_peer(&json!({"nodeSelectors": rack("aa")})), with_peer(&json!({"nodeSelectors": rack("a")}))),
+    ] {
+        for services in [&[][..], &["a"]] {
+            assert!(!is_held(&broken, &repaired, services), "{broken} to {repaired}");
+            assert!(is_held(&repaired, &broken, services), "{repaired} to {broken}");
+        }
+    }
+}
+
+#[test]
+fn deleting_what_gives_no_address_a_path_is_a_repair() {
+    let without_peer = json!({"bfdProfiles": [{"name": "fast"}]});
+    let without_node = with_peer(&json!({"nodeSelectors": [{"matchLabels": {"rack": "b"}}]}));
+    assert!(!is_held(&without_node, &without_peer, &["a"]));
+    assert!(is_held(&with_peer(&json!({})), &without_peer, &[]), "the next Service would use the peer");
 }
 
 #[test]

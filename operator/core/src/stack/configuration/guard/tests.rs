@@ -1,6 +1,7 @@
 use super::*;
-use crate::address::Unannounced;
+use crate::address::{ServiceKey, Unannounced};
 use crate::cluster::Taint;
+use crate::reach::NodeState;
 use crate::stack::configuration::{Settings, StackPresence, active, evaluate};
 use crds::announcement::Severity;
 use serde_json::{Value, json};
@@ -52,7 +53,7 @@ impl Cluster {
     /// The message with which a change between two stacks with these further fields is held back.
     fn holds(&self, old: &Value, new: &Value) -> Option<String> {
         let [old, new] = [old, new].map(|fields| {
-            let mut spec = json!({"rollout": "Guarded", "pools": [{"name": "main", "addresses": ["192.0.2.0/28"]}]});
+            let mut spec = json!({"pools": [{"name": "main", "addresses": ["192.0.2.0/28"]}]});
             spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
             Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec, "status": self.status}))
         });
@@ -63,11 +64,17 @@ impl Cluster {
         let active = active::next(None, 0, evaluate(&old, None).content.unwrap());
         let mut evaluation = evaluate(&new, Some(&active));
         assert_eq!(evaluation.errors, []);
-        apply(&mut evaluation, &new, &active.content, &self.holdings, &self.nodes);
+        apply(&mut evaluation, Some(&new), (&active.content, &History::default()), &self.holdings, &self.nodes);
         let error = evaluation.errors.pop()?;
         assert_eq!((evaluation.content.as_ref(), evaluation.spec), (Some(&active.content), None));
         Some(error.to_string())
     }
+}
+
+fn with(stack: &Value, field: &str, value: Value) -> Value {
+    let mut stack = stack.clone();
+    stack[field] = value;
+    stack
 }
 
 fn rack(name: &str) -> Value {
@@ -93,10 +100,17 @@ fn advertisement_per_router() -> Value {
     })
 }
 
-/// The stack with these fields set in the second entry of a list.
+/// The stack with these fields set in the last entry of a list.
 fn edited(stack: &Value, list: &str, fields: &Value) -> Value {
     let mut stack = stack.clone();
-    stack[list][1].as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    stack[list]
+        .as_array_mut()
+        .unwrap()
+        .last_mut()
+        .unwrap()
+        .as_object_mut()
+        .unwrap()
+        .extend(fields.as_object().unwrap().clone());
     stack
 }
 
@@ -141,32 +155,109 @@ fn mistake_is_held_back_and_named_with_its_nearest_match() {
 }
 
 #[test]
-fn hold_ends_with_the_label_the_approval_or_another_policy() {
+fn hold_ends_with_the_label_or_the_approval_but_not_with_another_policy() {
     let (mut cluster, old, new) = (Cluster::new(), json!({}), layer2("nodeSelectors", rack("right")));
     let message = cluster.holds(&old, &new).unwrap();
     for (field, value, is_held) in [
         ("approved", message.rsplit(' ').next().unwrap(), false),
         ("approved", "change-0", true),
-        ("rollout", "Staged", false),
+        ("rollout", "Staged", true),
     ] {
         let mut new = new.clone();
         new[field] = json!(value);
         assert_eq!(cluster.holds(&old, &new).is_some(), is_held, "{new}");
     }
+    let [unguarded_old, unguarded_new] = [&old, &new].map(|it| with(it, "rollout", json!("Staged")));
+    assert_eq!(cluster.holds(&unguarded_old, &unguarded_new), None);
+    assert_eq!(cluster.holds(&old, &unguarded_old), None);
     cluster.nodes[0].labels.insert("rack".into(), "right".into());
     assert_eq!(cluster.holds(&old, &new), None);
 }
 
 #[test]
-fn removal_of_a_peer_or_an_advertisement_is_not_held_back() {
+fn deletion_is_held_back_only_if_an_address_uses_what_it_deletes() {
     let (tor, unused) = (peer("tor", "192.0.2.254", "left"), peer("unused", "192.0.2.253", "right"));
     let routed = |peers: Value| json!({"bgpAdvertisements": [{"name": "all"}], "bgpPeers": peers});
     let old = routed(json!([tor, unused]));
-    for new in
-        [routed(json!([unused])), routed(json!([])), json!({"bgpPeers": [tor], "l2Advertisements": [{"name": "lan"}]})]
-    {
-        assert_eq!(Cluster::new().holds(&old, &new), None, "{new}");
+    for (new, cause) in [
+        (routed(json!([unused])), "peer tor is gone"),
+        (routed(json!([])), "peer tor is gone"),
+        (json!({"bgpPeers": [tor], "l2Advertisements": [{"name": "lan"}]}), "no BGPAdvertisement announces pool main"),
+    ] {
+        Cluster::new().assert_holds(&old, &new, &["192.0.2.1 of shop/web from router 192.0.2.254:", cause]);
     }
+    assert_eq!(Cluster::new().holds(&old, &routed(json!([tor]))), None);
+}
+
+#[test]
+fn removed_address_passes_unless_it_is_released() {
+    let other = json!({"pools": [{"name": "other", "addresses": ["192.0.2.32/28"]}]});
+    for policy in ["Drain", "Renumber"] {
+        assert_eq!(Cluster::new().holds(&json!({}), &with(&other, "onRemoval", json!(policy))), None);
+    }
+    Cluster::new().assert_holds(&json!({}), &with(&other, "onRemoval", json!("Release")), &["onRemoval is Release"]);
+}
+
+#[test]
+fn removal_of_the_api_servers_address_is_held_back() {
+    let mut cluster = Cluster::new();
+    cluster.holdings.by_address.insert([192, 0, 2, 99].into(), vec![ServiceKey::of_api_server("lbstack-system")]);
+    let old = json!({"apiServer": {"addresses": ["192.0.2.99"]}});
+    cluster.assert_holds(&old, &json!({}), &["192.0.2.99", "spec.apiServer no longer has the address"]);
+    cluster.assert_holds(&with(&old, "nodeRules", json!(true)), &old, &["turns nodeRules off"]);
+    let with_port = json!({"apiServer": {"addresses": ["192.0.2.99"], "extraPorts": [9345]}});
+    cluster.assert_holds(&with_port, &old, &["closes port 9345"]);
+}
+
+#[test]
+fn hidden_service_is_not_announced_through_an_implicit_advertisement() {
+    let peers = json!([peer("tor", "192.0.2.254", "left")]);
+    let routed = json!({"bgpPeers": peers});
+    let hidden = layer2("serviceSelectors", json!([{"matchLabels": {"expose": "lan"}}]));
+    let silenced = json!({"pools": [{"name": "main", "addresses": ["192.0.2.0/28"], "advertise": "None"}]});
+    let of_one_pool = edited(&hidden, "l2Advertisements", &json!({"ipAddressPools": ["main"]}));
+    let renamed = with(&of_one_pool, "pools", json!([{"name": "renamed", "addresses": ["192.0.2.0/28"]}]));
+    for (old, new, ways) in [
+        (&hidden, &json!({}), "layer 2"),
+        (&silenced, &json!({}), "layer 2"),
+        (&of_one_pool, &renamed, "layer 2"),
+        (&with(&hidden, "bgpPeers", peers), &routed, "layer 2, peer tor"),
+        (&with(&routed, "l2Advertisements", json!([{"name": "lan"}])), &routed, "peer tor"),
+        (&with(&routed, "bgpAdvertisements", json!([{"name": "all"}])), &routed, "layer 2"),
+    ] {
+        Cluster::new().assert_holds(old, new, &[&format!("hidden address 192.0.2.1 of shop/web through {ways}:")]);
+    }
+    for (old, new) in [(&hidden, &json!({"l2Advertisements": [{"name": "lan"}]})), (&json!({}), &routed)] {
+        assert_eq!(Cluster::new().holds(old, new), None, "{new}");
+    }
+}
+
+#[test]
+fn edit_that_the_router_may_refuse_is_held_back_unless_a_node_keeps_its_session() {
+    let old = json!({"bgpPeers": [{"name": "tor", "myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.254"}]});
+    let new = edited(&old, "bgpPeers", &json!({"peerASN": 3}));
+    let (mut one_node, two_nodes) = (Cluster::new(), Cluster::new().with_right(NodeState::Serving));
+    let words = ["could withdraw 192.0.2.1 of shop/web from router 192.0.2.254:", "settings of peer tor"];
+    one_node.assert_holds(&old, &new, &words);
+    two_nodes.assert_holds(&old, &with(&new, "rollout", json!("Immediate")), &words);
+    assert_eq!(two_nodes.holds(&old, &new), None);
+    for fields in [json!({"holdTime": "30s"}), json!({"peerAddress": "192.0.2.253"})] {
+        assert_eq!(one_node.holds(&old, &edited(&old, "bgpPeers", &fields)), None, "{fields}");
+    }
+
+    one_node.nodes[0].unproved_peers.insert("tor".to_owned());
+    assert_eq!(one_node.holds(&old, &new), None, "the session is down, so the edit may be its fix");
+}
+
+#[test]
+fn message_suggests_only_what_is_similar() {
+    let mut cluster = Cluster::new();
+    let of_flux = [("kustomize.toolkit.fluxcd.io/name", "apps"), ("app", "web")];
+    cluster.holdings.labels.insert(ServiceKey::new("shop", "web"), of_flux.into_iter().collect());
+    let message = cluster.holds(&json!({}), &layer2("serviceSelectors", json!([{"matchLabels": {"expose": "lan"}}])));
+    assert!(message.as_ref().unwrap().contains("(expose=lan) match no Service with that address, and"), "{message:?}");
+    let words = ["has interface bond0; those nodes have eth0"];
+    Cluster::new().assert_holds(&json!({}), &layer2("interfaces", json!(["bond0"])), &words);
 }
 
 #[test]
@@ -191,7 +282,7 @@ fn address_without_pods_or_sessions_is_guarded() {
 }
 
 #[test]
-fn withdrawal_that_the_commit_states_is_not_held_back() {
+fn withdrawal_that_the_commit_states_is_held_back() {
     let other = json!({"name": "other", "addresses": ["192.0.2.32/28"]});
     let stack = |advertise: &str, pools: Value, peers: Value| {
         json!({
@@ -209,17 +300,20 @@ fn withdrawal_that_the_commit_states_is_not_held_back() {
         stack("Auto", pools, json!(["v6"])),
         json!({"pools": [other], "onRemoval": "Release"}),
     ] {
-        assert_eq!(Cluster::new().holds(&old, &new), None, "{new}");
+        let message = Cluster::new().holds(&old, &new).unwrap_or_default();
+        assert!(message.contains("would withdraw 192.0.2.1 of shop/web"), "{new}: {message}");
+        let approved = with(&new, "approved", json!(message.rsplit(' ').next()));
+        assert_eq!(Cluster::new().holds(&old, &approved), None);
     }
 }
 
 #[test]
-fn peer_keeps_its_last_node_unless_that_node_is_being_replaced() {
+fn router_keeps_its_last_node_unless_that_node_is_being_replaced() {
     let peers = |name, rack| json!({"bgpPeers": [peer("a", "192.0.2.254", "left"), peer(name, "192.0.2.253", rack)]});
     let old = peers("b", "right");
     for new in [peers("b", "next"), peers("renamed", "next")] {
         let message = Cluster::new().with_right(NodeState::Serving).holds(&old, &new).unwrap();
-        assert!(message.contains("would end all sessions with peer b: the nodeSelectors of peer"), "{message}");
+        assert!(message.contains("from router 192.0.2.253: the nodeSelectors of peer"), "{message}");
         for state in [NodeState::Leaving, NodeState::Down] {
             assert_eq!(Cluster::new().with_right(state).holds(&old, &new), None);
         }
@@ -279,9 +373,14 @@ fn approved_placement_lets_no_other_one_through() {
 }
 
 #[test]
-fn return_of_a_deleted_peer_is_not_held_back() {
+fn return_of_a_deleted_peer_is_a_repair_unless_clients_on_the_subnet_lose_the_address() {
     let routed = |peers: Value| json!({"bgpAdvertisements": [{"name": "all"}], "bgpPeers": peers});
-    assert_eq!(Cluster::new().holds(&routed(json!([])), &routed(json!([peer("tor", "192.0.2.254", "left")]))), None);
+    let (old, new) = (routed(json!([])), routed(json!([peer("tor", "192.0.2.254", "left")])));
+    let mut cluster = Cluster::new();
+    cluster.assert_holds(&old, &new, &["from subnet 192.0.2.0/24:"]);
+    let interface = &mut cluster.nodes[0].interfaces.as_mut().unwrap()[0];
+    (interface.subnets, interface.default_route) = (vec!["198.51.100.0/24".to_owned()], true);
+    assert_eq!(cluster.holds(&old, &new), None);
 }
 
 #[test]
@@ -312,7 +411,7 @@ fn mistake_in_the_advertisement_of_one_segment_is_held_back() {
             &["from subnet 198.51.100.0/24:", cause],
         );
     }
-    assert_eq!(segments().holds(&old, &json!({"l2Advertisements": [inside]})), None);
+    segments().assert_holds(&old, &json!({"l2Advertisements": [inside]}), &["from subnet 198.51.100.0/24:"]);
 }
 
 #[test]
@@ -369,14 +468,15 @@ fn one_interface_of_two_is_renamed_node_by_node() {
 }
 
 #[test]
-fn one_router_of_two_is_renumbered() {
+fn one_router_of_two_is_renumbered_under_the_name_of_its_peer() {
     let old = advertisement_per_router();
     let in_place = edited(&old, "bgpPeers", &json!({"peerAddress": "192.0.2.252"}));
     let mut beside = edited(&old, "bgpAdvertisements", &json!({"peers": ["c"]}));
     let renamed = edited(&beside, "bgpPeers", &peer("c", "192.0.2.252", "left"));
     beside["bgpPeers"].as_array_mut().unwrap().push(peer("c", "192.0.2.252", "left"));
-    for new in [in_place, renamed, beside] {
-        assert_eq!(Cluster::new().holds(&old, &new), None, "{new}");
+    assert_eq!(Cluster::new().holds(&old, &in_place), None);
+    for new in [renamed, beside] {
+        Cluster::new().assert_holds(&old, &new, &["from router 192.0.2.253:"]);
     }
 }
 

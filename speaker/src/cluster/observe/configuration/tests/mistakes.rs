@@ -1,4 +1,5 @@
-//! Changes every field of every example stack, and checks that `rollout: Guarded` keeps the addresses on the network.
+//! Changes every field of every example stack, deletes each entry, list and object, and checks that the addresses stay on
+//! the network.
 //!
 //! The operator's validation, guard and staged rollout are under test, in [`cluster`]. The harm is measured in
 //! [`network`], with a [`model`] of the speakers and routers that keep their settings. It uses no prediction of the
@@ -34,9 +35,9 @@ struct Exception {
     covers: fn(&Edit, &Change, &Loss, &Cluster) -> bool,
 }
 
-const EXCEPTIONS: [Exception; 8] = [
+const EXCEPTIONS: [Exception; 4] = [
     Exception {
-        change: "A wrong AS number, in a commit that deletes the peer of the only other node that announces an address",
+        change: "A wrong AS number, in a commit that deletes the peer of the only other node with a pod of a `Local` Service",
         reason: "The remaining node must reset its session to try the number.",
         covers: |edit, change, loss, cluster| {
             let Loss::Route(address, router) = loss else { return false };
@@ -53,52 +54,16 @@ const EXCEPTIONS: [Exception; 8] = [
         },
     },
     Exception {
-        change: "Deleting a peer or an advertisement, or a name from `ipAddressPools` or `peers`; or replacing one protocol's advertisements by the other's",
-        reason: "The commit says so outright. `requireApproval` holds it back.",
-        covers: |edit, change, loss, _| {
-            let lists = ["bgpPeers", "l2Advertisements", "bgpAdvertisements"];
-            let is_name = |edit: &Edit| edit.field.ends_with(".ipAddressPools[]") || edit.field.ends_with(".peers[]");
-            let deletes = |edit: &Edit| edit.kind == Kind::Remove && (is(edit, &lists) || is_name(edit));
-            // A commit may move a pool to the other protocol.
-            let moves = |from, to| edit.creates(to) && change.0.iter().any(|it| deletes(it) && is(it, &[from]));
-            matches!(loss, Loss::Segment(..) | Loss::Route(..) | Loss::Router(_))
-                && (deletes(edit) || moves(lists[1], lists[2]) || moves(lists[2], lists[1]))
-        },
-    },
-    Exception {
-        change: "Giving a peer a new name and a wrong router address in one commit",
-        reason: "That deletes one peer and adds another. `requireApproval` holds it back.",
-        covers: |edit, change, loss, _| {
-            let router = ["peerAddress", "interface", "defaultGateway"];
-            let replaces = |a: &Edit, b: &Edit| is(a, &["name"]) && is(b, &router) && a.parent() == b.parent();
-            matches!(loss, Loss::Route(..) | Loss::Router(_) | Loss::Sessions)
-                && change.0.iter().any(|other| replaces(edit, other) || replaces(other, edit))
-        },
-    },
-    Exception {
-        change: "Taking an address out of `apiServer`, or out of the pools with `onRemoval: Release` or `Renumber`",
-        reason: "A mistyped range looks like a renumbering. `requireApproval` holds it back.",
+        change: "A mistyped range with `onRemoval: Renumber`",
+        reason: "It looks like a renumbering.",
         covers: |edit, change, loss, cluster| {
-            let fields = ["pools", "apiServer", "addresses", "exclude", "avoidBuggyIPs", "allowNodeAddresses"];
+            let fields = ["pools", "addresses", "exclude", "avoidBuggyIPs", "allowNodeAddresses"];
             // `Renumber` releases an address only if some pool assigns another.
             let policies = ["onRemoval", "autoAssign"];
-            let releases = matches!(change.apply(cluster.spec())["onRemoval"].as_str(), Some("Release" | "Renumber"));
             matches!(loss, Loss::Released(_))
-                && (releases || edit.field.starts_with(".apiServer"))
+                && change.apply(cluster.spec())["onRemoval"] == "Renumber"
                 && (is(edit, &fields) || is(edit, &policies))
         },
-    },
-    Exception {
-        change: "`advertise: None`",
-        reason: "The commit says so outright. `requireApproval` holds it back.",
-        covers: |edit, _, loss, _| {
-            is(edit, &["advertise"]) && edit.value == "None" && matches!(loss, Loss::Segment(..) | Loss::Route(..))
-        },
-    },
-    Exception {
-        change: "Any mistake in the commit that leaves `rollout: Guarded`",
-        reason: "The commit's own value of `rollout` applies.",
-        covers: |edit, _, _, _| leaves_guard(edit),
     },
     Exception {
         change: "A community or prefix length that the router's filter discards",
@@ -107,7 +72,7 @@ const EXCEPTIONS: [Exception; 8] = [
     },
     Exception {
         change: "Selecting only nodes without a pod of a Service with `externalTrafficPolicy: Local`",
-        reason: "Pods move, so the guard assumes that every node has endpoints.",
+        reason: "The operator does not watch pods, so the guard assumes that every node has endpoints.",
         covers: |_, _, loss, _| matches!(loss, Loss::Endpoints(_)),
     },
 ];
@@ -117,12 +82,6 @@ fn is(edit: &Edit, names: &[&str]) -> bool {
     edit.field.trim_end_matches("[]").rsplit('.').next().is_some_and(|name| names.contains(&name))
 }
 
-/// Every profile has the guard, so only the removal of the profile or another `rollout` turns it off.
-fn leaves_guard(edit: &Edit) -> bool {
-    let removes_profile = is(edit, &["profile"]) && edit.kind != Kind::Add && edit.value.is_null();
-    removes_profile || (is(edit, &["rollout"]) && edit.value != "Guarded")
-}
-
 /// The exception that explains a loss. The edits that exceptions cover must cause the loss without the other edits, so
 /// that a deletion does not excuse a typo in the same commit.
 fn exception(cluster: &Cluster, change: &Change, loss: &Loss) -> Option<&'static str> {
@@ -130,7 +89,6 @@ fn exception(cluster: &Cluster, change: &Change, loss: &Loss) -> Option<&'static
     let covered = Change(change.0.iter().filter(|edit| covering(edit).is_some()).cloned().collect());
     let found = covering(covered.0.first()?)?;
     let is_cause = covered == *change
-        || covered.0.iter().any(leaves_guard)
         || matches!(cluster.commit(covered.apply(cluster.spec())), Outcome::Harmful(losses) if losses.contains(loss));
     is_cause.then_some(found.change)
 }
@@ -192,6 +150,19 @@ fn every_change_is_refused_held_stopped_or_harmless() {
     let valid = trials.iter().filter(|it| it.outcome != Outcome::Refused).flat_map(|it| &it.change.0);
     let untested = &changes::fields(&schema) - &valid.map(|edit| edit.field.clone()).collect();
     assert!(untested.is_empty(), "every change of {untested:?} was refused; add a value to `changes::well_formed`");
+}
+
+#[test]
+fn deleting_any_object_cuts_no_client_off() {
+    let mut held = BTreeSet::new();
+    for file in stacks() {
+        let cluster = Cluster::install(&fs::read_to_string(&file).unwrap());
+        for (kind, outcome) in cluster.delete_each_object() {
+            assert!(!matches!(outcome, Outcome::Harmful(_) | Outcome::Stopped), "{file:?}: {kind}: {outcome:?}");
+            held.extend((outcome == Outcome::Held).then_some(kind));
+        }
+    }
+    assert!(["BGPAdvertisement", "BGPPeer", "L2Advertisement"].iter().all(|kind| held.contains(*kind)), "{held:?}");
 }
 
 #[test]

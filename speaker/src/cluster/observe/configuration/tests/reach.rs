@@ -9,6 +9,7 @@ use k8s_openapi::jiff::Timestamp;
 use operator_core::address::ServiceKey;
 use operator_core::reach::{Announcers, Node, Reach, SpeakerNodes, Way};
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
+use operator_core::stack::configuration::approval;
 use operator_core::stack::input::manifests::Stack;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -127,7 +128,7 @@ fn accept<const N: usize>(specs: [&Value; N]) -> [Decision; N] {
     let mut simulation = Simulation::new(Inputs::default(), testing::epoch(), Timestamp::UNIX_EPOCH);
     specs.map(|spec| {
         let stack = Stack::read(&json!({"metadata": {"name": "lb", "namespace": NAMESPACE}, "spec": spec}));
-        let decision = simulation.apply(Commit { stack: Some(stack), assumes_approval: true, ..Commit::default() });
+        let decision = simulation.apply(Commit { stack: Some(stack), ..Commit::default() });
         assert_eq!(decision.evaluation.errors, []);
         decision
     })
@@ -243,7 +244,8 @@ proptest! {
             target.clone_from(value);
             let [before, after] = accept([&old, &new]);
             let withdrawn = &decided(&before, &nodes) - &decided(&after, &nodes);
-            prop_assert!(withdrawn.is_empty() || after.evaluation.approval.is_some(), "{field}: {withdrawn:?}");
+            let [active, wanted] = [before, after].map(|it| it.configuration.unwrap().content);
+            prop_assert!(withdrawn.is_empty() || !approval::required(&active, &wanted).is_empty(), "{field}: {withdrawn:?}");
         }
     }
 }

@@ -19,7 +19,7 @@ fn a_removed_pool_drains_with_the_advertisement_that_covered_it() {
     let mut again = World { present: content.clone(), ..world };
     assert_eq!(again.accept().content, content);
     again.holders.clear();
-    assert_eq!(again.accept().content, Content::default());
+    assert_eq!(again.accept().content, World::stack(json!({})).accept().content);
 }
 
 #[test]

@@ -13,7 +13,8 @@ use operator_core::address::{Holdings, Protocol, ServiceFacts, ServiceKey, Servi
 use operator_core::cluster::placement;
 use operator_core::simulation::{Commit, Inputs, Simulation};
 use operator_core::stack::children::daemonset::{self, OwnPod};
-use operator_core::stack::configuration::{Evaluation, Settings, StackPresence, evaluate, guard};
+use operator_core::stack::configuration::approval::History;
+use operator_core::stack::configuration::{Evaluation, Settings, StackPresence, evaluate, guard, missing};
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::rollout::Stager;
 use serde_json::{Value, json};
@@ -108,14 +109,42 @@ impl Cluster {
             return Outcome::Refused;
         }
         let stack = Stack::read(&json!({"metadata": self.stack.object["metadata"], "spec": spec}));
-        let (presence, active) = (StackPresence::Here(&stack), Some(&self.active));
-        let mut evaluation = evaluate(&self.manifests[..], Settings::default(), presence, active, Some(&self.holdings));
-        guard::apply(&mut evaluation, &stack, &self.active.content, &self.holdings, &self.reported_nodes());
+        self.apply(Some(&stack), &self.manifests)
+    }
+
+    /// Tries to delete each object in turn, the stack included. Returns the kind of each, with the result.
+    pub(super) fn delete_each_object(&self) -> Vec<(String, Outcome)> {
+        let delete = |object: &Value| {
+            let others = Vec::from_iter(self.manifests.iter().filter(|it| *it != object).cloned());
+            let stack = (*object != self.stack.object).then_some(&self.stack);
+            (object["kind"].as_str().unwrap().to_owned(), self.apply(stack, &others))
+        };
+        self.manifests.iter().map(delete).collect()
+    }
+
+    fn apply(&self, stack: Option<&Stack>, manifests: &[Value]) -> Outcome {
+        let presence = match stack {
+            Some(stack) => StackPresence::Here(stack),
+            None if missing::outlives_stack(&self.active.content) => StackPresence::Grace,
+            None => return Outcome::Harmful(self.holdings.by_address.keys().copied().map(Loss::Released).collect()),
+        };
+        let mut evaluation =
+            evaluate(manifests, Settings::default(), presence, Some(&self.active), Some(&self.holdings));
+        let active = (&self.active.content, &History::default());
+        guard::apply(&mut evaluation, stack, active, &self.holdings, &self.reported_nodes());
         let is_same = evaluation.content.as_ref() == Some(&self.active.content);
         if let Some(error) = evaluation.errors.first() {
             assert!(is_same, "the configuration has changed despite this error: {error}");
-            return if error.reason == Reason::WouldWithdraw { Outcome::Held } else { Outcome::Refused };
+            return if [Reason::WouldWithdraw, Reason::ApprovalRequired].contains(&error.reason) {
+                Outcome::Held
+            } else {
+                Outcome::Refused
+            };
         }
+        // As in the operator, the speakers keep their pods and passwords while these have no valid source.
+        let stack = stack.unwrap_or(&self.stack);
+        evaluation.spec = evaluation.spec.or_else(|| self.evaluation.spec.clone());
+        evaluation.passwords = self.evaluation.passwords.clone().into_iter().chain(evaluation.passwords).collect();
         let is_same = is_same && evaluation.passwords == self.evaluation.passwords;
         let [speakers, former] =
             [&evaluation, &self.evaluation].map(|it| daemonset::settings(it.spec.as_ref().unwrap()));
@@ -125,7 +154,7 @@ impl Cluster {
         }
         let (number, content) = (self.active.number + 1, evaluation.content.take().unwrap());
         let wanted = Configuration { number, content, ..Configuration::default() };
-        let (services, holdings) = self.allocate(&stack, &wanted);
+        let (services, holdings) = self.allocate(stack, &wanted);
         let desired = desired(&wanted, &services, [&self.evaluation, &evaluation], &nodes);
         if desired.acts_like(&self.desired) { Outcome::Harmless } else { self.roll_out(&desired, &wanted, holdings) }
     }
@@ -194,7 +223,7 @@ fn simulation(configuration: Option<Configuration>, services: Vec<ServiceFacts>)
 }
 
 fn commit(stack: &Stack, manifests: &[Value]) -> Commit {
-    Commit { stack: Some(stack.clone()), manifests: manifests.to_vec(), assumes_approval: true, ..Commit::default() }
+    Commit { stack: Some(stack.clone()), manifests: manifests.to_vec(), ..Commit::default() }
 }
 
 /// One Service that names its pool for each range, and the Service [`LOCAL`], which names none.
