@@ -76,10 +76,11 @@ spec:
       addresses: [192.168.33.200-192.168.33.239]
 ";
 
-/// [`STACK`] with the defaults of every field.
+/// [`STACK`] with these fields in place of its profile.
 #[must_use]
-pub fn stack_without_profile() -> String {
-    STACK.replace("  profile: Recommended\n", "")
+pub fn stack_with(fields: &Value) -> String {
+    let lines = fields.as_object().into_iter().flatten().map(|(field, value)| format!("  {field}: {value}\n"));
+    STACK.replace("  profile: Recommended\n", &lines.collect::<String>())
 }
 
 /// The lab, as tests use it to install and configure lbstack.

@@ -1,7 +1,7 @@
 //! The lab tests. Each module is a suite, whose submodules are its areas. `docs/development/lab.md` explains how to run them.
 
 use e2e::network::PodNetwork;
-use e2e::platform::installed::{installed, installed_by_flux, installed_with, installed_without_profile};
+use e2e::platform::installed::{installed, installed_by_flux, installed_unprotected, installed_with};
 
 mod allocation;
 mod api_server;

@@ -50,7 +50,7 @@ impl Release {
 }
 
 const RELEASE_0_1: Release = Release { version: "0.1.0", commit: "0086110" };
-const RELEASE_0_7: Release = Release { version: "0.7.0", commit: "a629e566" };
+const RELEASE_0_8: Release = Release { version: "0.8.0", commit: "6f44cccd" };
 
 /// The parser of 0.1.0 read this CIDR as decimal, and that of 0.2.0 refuses it.
 const PADDED_VALUES: &str = "pools: [{name: padded, addresses: [192.168.033.248/30], autoAssign: false}]";
@@ -67,16 +67,17 @@ const ROUTER: &str = "router bgp 64501
 ";
 
 const FROM_0_1: (&str, Test) = ("long::from_0_1_no_address_moves_and_no_connection_fails", from_0_1);
-const FROM_0_7: &[(&str, Test)] = &[
-    ("long::from_0_7_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_7)),
-    ("long::from_0_7_and_back_no_address_of_a_single_pod_changes_its_owner", single_pod_from_0_7),
-    ("long::from_0_7_and_back_no_open_connection_breaks", open_connections_from_0_7),
+const FROM_0_8: &[(&str, Test)] = &[
+    ("long::from_0_8_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_8)),
+    ("long::from_0_8_with_every_default_no_address_moves_and_no_session_resets", defaults_from_0_8),
+    ("long::from_0_8_and_back_no_address_of_a_single_pod_changes_its_owner", single_pod_from_0_8),
+    ("long::from_0_8_and_back_no_open_connection_breaks", open_connections_from_0_8),
 ];
 
 /// Each release takes minutes to build, so each has its own kind of lab.
 pub(crate) const SUITES: [Suite; 2] = [
     Suite { name: "upgrade", areas: &[("releases", &[FROM_0_1])], lab: || RELEASE_0_1.lab() },
-    Suite { name: "upgrade", areas: &[("releases", FROM_0_7)], lab: || RELEASE_0_7.lab() },
+    Suite { name: "upgrade", areas: &[("releases", FROM_0_8)], lab: || RELEASE_0_8.lab() },
 ];
 
 fn from_0_1(lab: &Lab) -> Result<()> {
@@ -102,10 +103,35 @@ fn and_back(lab: &Lab, release: Release) -> Result<()> {
     keeps_sessions(&platform, &router, roll_back)
 }
 
-/// The two releases have different election rules, and `Recommended` has no relay that could hide a move.
-fn single_pod_from_0_7(lab: &Lab) -> Result<()> {
+/// This version has other defaults for the profile and for the hold time.
+fn defaults_from_0_8(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
-    install(&platform, RELEASE_0_7, &json!({"profile": "Recommended", "pools": [spec::usual_pool()]}))?;
+    let router = Router::<Frr>::start(lab, 2, ROUTER)?;
+    install(&platform, RELEASE_0_8, &routed_spec())?;
+    let address = platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
+    router.wait_route(&address, &["a", "b", "c"])?;
+    until("BFD to be up", DEFAULT_TIMEOUT, || of_each_node(&router.daemon.show("bfd peers")?, "status", &json!("up")))?;
+
+    let names = SERVICES.map(|(name, _)| name);
+    let before = owners(&platform, &names)?;
+    keeps_sessions(&platform, &router, || upgrade(&platform))?;
+    let after = owners(&platform, &names)?;
+    ensure!(after == before, "{before:?} became {after:?}");
+    let roll_back = || roll_out(&platform, "Roll back", &RELEASE_0_8.kustomization(), RELEASE_0_8.commit);
+    keeps_sessions(&platform, &router, roll_back)
+}
+
+/// The nodes that answer for these Services.
+fn owners(platform: &Platform<'_>, names: &[&str]) -> Result<Vec<String>> {
+    let owner =
+        |name: &&str| platform.wait_owner(&platform.wait_address(SHOP, name, DEFAULT_TIMEOUT)?, DEFAULT_TIMEOUT);
+    names.iter().map(owner).collect()
+}
+
+/// Without a profile, only this version prefers the node of a Service's pods. There is no relay that could hide a move.
+fn single_pod_from_0_8(lab: &Lab) -> Result<()> {
+    let platform = Platform::new(lab)?;
+    install(&platform, RELEASE_0_8, &spec::usual())?;
     let mut pod = workload::deployment(SHOP, "web", 1);
     pod["spec"]["template"]["spec"]["nodeName"] = json!("a");
     lab.apply(&pod.to_string())?;
@@ -115,32 +141,29 @@ fn single_pod_from_0_7(lab: &Lab) -> Result<()> {
         Ok(())
     })?;
 
-    let owners = |names: &[&str]| -> Result<Vec<String>> {
-        let owner =
-            |name: &&str| platform.wait_owner(&platform.wait_address(SHOP, name, DEFAULT_TIMEOUT)?, DEFAULT_TIMEOUT);
-        names.iter().map(owner).collect()
-    };
     let old_services = SERVICES.map(|(name, _)| name);
-    let before = owners(&old_services)?;
+    let before = owners(&platform, &old_services)?;
     ensure!(before.iter().any(|owner| owner != "a"), "every address is with the pod already");
     let ensure_owners = || {
-        let (old, new) = (owners(&old_services)?, owners(&["new", "deleted"])?);
+        let (old, new) = (owners(&platform, &old_services)?, owners(&platform, &["new", "deleted"])?);
         ensure!(old == before && new == ["a", "a"], "{before:?} became {old:?}, and the new Services have {new:?}");
         Ok(())
     };
 
     upgrade(&platform)?;
     ensure_owners()?;
-    roll_out(&platform, "Roll back", &RELEASE_0_7.kustomization(), RELEASE_0_7.commit)?;
+    // The older release would otherwise return to preemption.
+    platform.change_stack("Name the profile", STACK)?;
+    roll_out(&platform, "Roll back", &RELEASE_0_8.kustomization(), RELEASE_0_8.commit)?;
     ensure_owners()
 }
 
-/// The two releases write different tables. Each rollout begins with direct and with relayed connections, and the next
+/// Each rollout begins with direct and with relayed connections, and the next
 /// move shows that the new speakers relay those of the old ones.
-fn open_connections_from_0_7(lab: &Lab) -> Result<()> {
+fn open_connections_from_0_8(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     let mut spec = json!({"profile": "Recommended", "pools": [spec::usual_pool()]});
-    install(&platform, RELEASE_0_7, &spec)?;
+    install(&platform, RELEASE_0_8, &spec)?;
     platform.permit_node_rules(true)?;
     spec["nodeRules"] = true.into();
     platform.change_stack("Turn the node rules on", &stack(&spec)?)?;
@@ -168,7 +191,7 @@ fn open_connections_from_0_7(lab: &Lab) -> Result<()> {
         platform.wait_other_owner(&address, &owner)?;
         lab.set_draining(&owner, false)
     };
-    let roll_back = || roll_out(&platform, "Roll back", &RELEASE_0_7.kustomization(), RELEASE_0_7.commit);
+    let roll_back = || roll_out(&platform, "Roll back", &RELEASE_0_8.kustomization(), RELEASE_0_8.commit);
 
     hold_through("a move before the upgrade", &move_address)?;
     hold_through("the upgrade", &|| upgrade(&platform))?;

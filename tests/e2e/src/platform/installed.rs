@@ -1,9 +1,9 @@
 //! The state that most tests start from: lbstack is installed, and the usual stack is Ready.
 
 use anyhow::Result;
-use serde_json::json;
+use serde_json::Value;
 
-use super::{DEFAULT_TIMEOUT, Platform, STACK};
+use super::{DEFAULT_TIMEOUT, Platform, STACK, spec};
 use crate::lab::Lab;
 use crate::system::site::write;
 use crate::system::tools::repository;
@@ -26,13 +26,15 @@ pub fn installed(lab: &Lab) -> Result<Platform<'_>> {
     installed_with(lab, &[], STACK)
 }
 
-/// Like [`installed`], for a test of the defaults. A node that returns then takes its addresses back.
+/// Like [`installed`], with the protections of the profile turned off. A node that returns then takes its addresses back.
 ///
 /// # Errors
 /// The stack does not become Ready.
-pub fn installed_without_profile(lab: &Lab) -> Result<Platform<'_>> {
+pub fn installed_unprotected(lab: &Lab) -> Result<Platform<'_>> {
     let platform = installed(lab)?;
-    platform.patch_spec_and_wait(&json!({"profile": null}))?;
+    let mut fields = spec::unprotected();
+    fields["profile"] = Value::Null;
+    platform.patch_spec_and_wait(&fields)?;
     Ok(platform)
 }
 

@@ -44,6 +44,20 @@ pub fn preemption() -> Value {
     json!({"speakers": {"preempt": true}})
 }
 
+/// The fields that turn off the protections of `Recommended`.
+#[must_use]
+pub fn unprotected() -> Value {
+    json!({"rollout": "Staged", "fastFailover": {"paths": false}, "speakers": {"preempt": true}})
+}
+
+/// The ID in the message of a change that is held back.
+#[must_use]
+pub fn approval_id(message: &str) -> Option<&str> {
+    message
+        .split(|it: char| !it.is_alphanumeric() && it != '-')
+        .rfind(|word| word.starts_with("change-") && word.len() > 7)
+}
+
 /// Merges fields into the stack's spec. A null removes a field.
 ///
 /// # Errors
@@ -51,6 +65,12 @@ pub fn preemption() -> Value {
 pub fn patch(lab: &Lab, fields: &Value) -> Result<()> {
     let patch = json!({"spec": fields}).to_string();
     lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=merge", "--patch", &patch]).map(drop)
+}
+
+fn is_settled(stack: &Value) -> bool {
+    stack["status"]["observedGeneration"] == stack["metadata"]["generation"]
+        && condition(stack, "Ready").0 == "True"
+        && condition(stack, "Reconciling").0.is_empty()
 }
 
 impl Platform<'_> {
@@ -64,15 +84,19 @@ impl Platform<'_> {
         Ok(())
     }
 
-    /// Replaces the stack's whole spec, like a manual edit. The stack keeps its profile unless `spec` names another.
+    /// Replaces the stack's whole spec, like a manual edit. The stack keeps its profile, or stays [`unprotected`],
+    /// unless `spec` names a profile.
     ///
     /// # Errors
     /// The API server refuses it.
     pub fn replace_spec(&self, spec: &Value) -> Result<()> {
         let mut spec = spec.clone();
-        let profile = self.stack()?["spec"]["profile"].take();
-        if spec["profile"].is_null() && !profile.is_null() {
-            spec["profile"] = profile;
+        let present = self.stack()?["spec"].take();
+        if spec["profile"].is_null() && !present["profile"].is_null() {
+            spec["profile"] = present["profile"].clone();
+        } else if spec["profile"].is_null() && !present["rollout"].is_null() {
+            let own = std::mem::replace(&mut spec, unprotected());
+            json_patch::merge(&mut spec, &own);
         }
         let patch = json!([{"op": "replace", "path": "/spec", "value": spec}]).to_string();
         self.lab.kubectl(&["patch", "lbs", "-n", NAMESPACE, "lbstack", "--type=json", "--patch", &patch]).map(drop)
@@ -85,6 +109,32 @@ impl Platform<'_> {
     pub fn replace_spec_and_wait(&self, spec: &Value) -> Result<Value> {
         self.replace_spec(spec)?;
         self.wait_settled(DEFAULT_TIMEOUT)
+    }
+
+    /// Like [`Platform::replace_spec_and_wait`], for a deliberate removal: approves the change if it is held back.
+    ///
+    /// # Errors
+    /// The API server refuses it, or it does not become Ready.
+    pub fn replace_spec_approved(&self, spec: &Value) -> Result<()> {
+        self.replace_spec(spec)?;
+        self.approve_if_held()
+    }
+
+    /// Waits until the stack's current generation is Ready, and approves it if it is held back.
+    ///
+    /// # Errors
+    /// It does not become Ready.
+    pub fn approve_if_held(&self) -> Result<()> {
+        let id = until("the stack to be Ready or held back", DEFAULT_TIMEOUT, || {
+            let stack = self.stack()?;
+            ensure!(stack["status"]["observedGeneration"] == stack["metadata"]["generation"], "{}", stack["status"]);
+            let id = approval_id(&condition(&stack, "Stalled").2).map(str::to_owned);
+            ensure!(id.is_some() || is_settled(&stack), "{}", stack["status"]);
+            Ok(id)
+        })?;
+        let Some(id) = id else { return Ok(()) };
+        self.patch_spec_and_wait(&json!({"approved": id}))?;
+        self.patch_spec_and_wait(&json!({"approved": null}))
     }
 
     /// Merges fields into the spec, and waits until the new generation is Ready. A null removes a field.
@@ -109,8 +159,7 @@ impl Platform<'_> {
     /// # Errors
     /// The stack cannot be read.
     pub fn preempts(&self) -> Result<bool> {
-        let spec = self.stack()?["spec"].take();
-        Ok(spec["speakers"]["preempt"].as_bool().unwrap_or(spec["profile"].is_null()))
+        Ok(self.stack()?["spec"]["speakers"]["preempt"] == true)
     }
 
     /// Restores the usual spec and waits until it is active.
@@ -118,7 +167,7 @@ impl Platform<'_> {
     /// # Errors
     /// It does not become Ready.
     pub fn restore(&self) -> Result<()> {
-        self.replace_spec_and_wait(&usual()).map(drop)
+        self.replace_spec_approved(&usual())
     }
 
     /// Waits until the stack's current generation is Ready and not reconciling.
@@ -128,9 +177,7 @@ impl Platform<'_> {
     pub fn wait_settled(&self, bound: Duration) -> Result<Value> {
         until("the stack to be Ready at its current generation", bound, || {
             let stack = self.stack()?;
-            let observed = stack["status"]["observedGeneration"] == stack["metadata"]["generation"];
-            let ready = condition(&stack, "Ready").0 == "True" && condition(&stack, "Reconciling").0.is_empty();
-            ensure!(observed && ready, "generation {}: {}", stack["metadata"]["generation"], stack["status"]);
+            ensure!(is_settled(&stack), "generation {}: {}", stack["metadata"]["generation"], stack["status"]);
             Ok(stack)
         })
     }

@@ -54,6 +54,8 @@ fn unrelated_changes(lab: &Lab, services: usize) -> Result<()> {
     no_reset_since(&passing.daemon, 0)?;
 
     lab.kubectl(&["delete", "bgppeer", "passing", "-n", NAMESPACE])?;
+    cluster.platform.wait_stalled("WouldWithdraw", TIMEOUT)?;
+    cluster.platform.approve_if_held()?;
     passing.wait_route(&address, &[])?;
     let cease = [("/lastNotificationReason", json!("Cease/Peer De-configured"))];
     expect(&passing.daemon.neighbor(NODE_ADDRESSES[0])?, &cease)?;

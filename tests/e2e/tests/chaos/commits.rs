@@ -77,8 +77,7 @@ fn deliver(world: &World<'_>, message: &str, stack: &Value) -> Result<()> {
         ensure!(live["status"]["observedGeneration"] == live["metadata"]["generation"], "it has {}", live["status"]);
         Ok(condition(&live, "Stalled"))
     })?;
-    let mut words = stalled.split(|it: char| !it.is_alphanumeric() && it != '-');
-    let Some(id) = words.find(|word| word.starts_with("change-")) else { return Ok(()) };
+    let Some(id) = e2e::platform::spec::approval_id(&stalled) else { return Ok(()) };
     let mut approved = stack.clone();
     approved["spec"]["approved"] = json!(id);
     apply(world, "approve", &approved)

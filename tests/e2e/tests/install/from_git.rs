@@ -58,10 +58,12 @@ fn install_and_uninstall(lab: &Lab) -> Result<()> {
     flux::delete(lab, DEPENDENT)?;
 
     let [by_git] = manual::blocks("docs/operate/uninstall.md", "## Uninstall with Flux", "sh")?;
+    let [finish] = manual::blocks("docs/operate/uninstall.md", "## Finish", "sh")?;
     shell.run_block(&by_git)?;
+    shell.run_block(&finish)?;
     cluster::wait_nothing_left(lab)?;
     let announced = platform.service_condition(APPS, "web", ANNOUNCED)?;
-    ensure!(announced.0 == "False", "without lbstack, the Service has {announced:?}");
+    ensure!(announced.0.is_empty(), "without lbstack, the Service has {announced:?}");
     ensure!(platform.addresses(APPS, "web")? == [ADDRESS], "the uninstall took the address");
     ensure!(applications(lab)? == before, "the user's applications changed");
 

@@ -71,6 +71,7 @@ fn lifecycle(lab: &Lab) -> Result<()> {
     let canary = Canary::start(&platform, "canary")?;
     upgrade_brings_the_crd_before_the_stack(&platform)?;
     bad_values_change_nothing(&platform)?;
+    forgotten_values_stop_no_announcement(&platform, &values)?;
     canary.ensure_undisturbed()?;
     reinstall_keeps_the_address(&platform, &values)?;
     ensure!(crd_uids(lab)? == crds, "a CRD was deleted");
@@ -119,6 +120,22 @@ fn bad_values_change_nothing(platform: &Platform<'_>) -> Result<()> {
         platform.wait_settled(DEFAULT_TIMEOUT)?;
         ensure!(platform.active_configuration()?.digest == before, "{values} changed the configuration");
     }
+    Ok(())
+}
+
+/// Without `-f`, Helm drops the earlier values, and with them the stack.
+fn forgotten_values_stop_no_announcement(platform: &Platform<'_>, values: &Value) -> Result<()> {
+    let (lab, before) = (platform.lab, platform.active_configuration()?);
+    with_chart(lab, &["upgrade", "lbstack"], &["--set=commonLabels.team=network"])?;
+    until("the operator to keep the speakers", DEFAULT_TIMEOUT, || {
+        let events = warning_events(lab)?;
+        ensure!(events.iter().any(|event| event.contains("NoStack")), "{events:?}");
+        Ok(())
+    })?;
+    platform.shows(&["status"], &["the stack is gone", "pass your values file"])?;
+
+    upgrade(lab, values, WAIT)?;
+    ensure!(platform.active_configuration()? == before, "the configuration has changed");
     Ok(())
 }
 
@@ -195,7 +212,7 @@ fn drain_and_removal(lab: &Lab) -> Result<()> {
 
     cluster::serve(&platform, "192.168.33.200", 80)?;
     platform.wait_reason((APPS, "web"), ANNOUNCED, "Announced")?;
-    lab.kubectl(&["delete", "lbs", "lbstack", "-n", NAMESPACE])?;
+    lab.kubectl(&["delete", "lbs/lbstack", "daemonset/lbstack-speaker", "-n", NAMESPACE])?;
     until("no status to claim an announcement", DEFAULT_TIMEOUT, || {
         let announced = platform.service_condition(APPS, "web", ANNOUNCED)?;
         ensure!(announced.1 == "NoSpeaker", "the Service has {announced:?}");

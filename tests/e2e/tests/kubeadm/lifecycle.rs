@@ -87,22 +87,10 @@ pub(super) fn foreign_finalizer(admin: &Admin<'_>) -> Result<()> {
 
 pub(super) fn uninstall(admin: &Admin<'_>) -> Result<()> {
     admin.serve(ALL_KINDS, &admin.cluster.machines[1])?;
-    let edit = |spec: Value| {
-        admin
-            .shell
-            .run(&format!("kubectl patch lbs lbstack -n {NAMESPACE} --type=merge -p '{}'", json!({"spec": spec})))
-    };
-    edit(json!({"requireApproval": false, "onDeletion": "Clear"}))?;
-    let id = until("the approval's ID", DEFAULT_TIMEOUT, || {
-        admin.shell.run("(lbstack status || true) | grep -oE 'change-[0-9a-f]+' | sort -u")
-    })?;
-    edit(json!({"approved": id.trim()}))?;
-    admin.shell.run(WAIT_READY)?;
-
     set_api_address(admin, "add")?;
     let [remove] = admin.manual("docs/operate/uninstall.md", "## Uninstall plain manifests")?;
     admin.shell.run_block(&remove.replace("lbstack manifests", &format!("lbstack manifests {PRIVILEGES}")))?;
-    let [clean] = admin.manual("docs/operate/uninstall.md", "## Remove the conditions")?;
+    let [clean] = admin.manual("docs/operate/uninstall.md", "## Finish")?;
     admin.shell.run_block(&clean)?;
     wait_no_trace(admin)
 }

@@ -11,7 +11,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[("long::additions_are_removed_and_ot
 
 fn restore(lab: &Lab) -> Result<()> {
     let baseline = Baseline::install(lab)?;
-    let platform = crate::installed_without_profile(lab)?;
+    let platform = crate::installed_unprotected(lab)?;
     let first = Served::shared(&platform)?.address().to_owned();
     baseline.restore(lab)?;
     ensure!(platform.stack()?["spec"]["profile"] == "Recommended", "the stack has not got its profile back");

@@ -387,7 +387,7 @@ fn endpoint_policy(lab: &Lab) -> Result<()> {
 
 /// A stack with a profile does not report `TooFewSpeakers`.
 fn two_nodes(lab: &Lab) -> Result<()> {
-    crate::installed_without_profile(lab)?;
+    crate::installed_unprotected(lab)?;
     let shop = Shop::open(lab)?;
     let [_, standby, third] = shop.roles()?;
     let removed = lab.node(&third)?;

@@ -22,7 +22,7 @@ use crate::layer2::speakers::{ensure_no_reply_gap, hold_metallbs_ports};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::successive_node_failures_fail_over_only_while_a_speaker_runs @cilium", one_by_one),
     ("long::failed_nodes_take_their_addresses_back_without_a_profile", |lab| {
-        crate::installed_without_profile(lab).and_then(|_| one_by_one(lab))
+        crate::installed_unprotected(lab).and_then(|_| one_by_one(lab))
     }),
     ("last_of_three_nodes_takes_over_without_the_api_server", two_deaths_without_api),
 ];

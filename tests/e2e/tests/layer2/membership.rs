@@ -22,7 +22,7 @@ use crate::layer2::preflight;
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::exactly_one_node_answers_during_speaker_and_link_faults", speaker_and_link_faults),
     ("long::exactly_one_node_answers_during_faults_without_a_profile", |lab| {
-        crate::installed_without_profile(lab).and_then(|_| speaker_and_link_faults(lab))
+        crate::installed_unprotected(lab).and_then(|_| speaker_and_link_faults(lab))
     }),
     ("long::owner_defends_its_addresses_against_a_node_that_receives_nothing", inbound_traffic_blocked),
     ("long::blocked_gossip_port_leaves_one_owner_and_is_reported_as_is_a_bound_address", blocked_gossip_port),

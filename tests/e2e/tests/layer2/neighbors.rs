@@ -17,7 +17,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::services_of_cilium_and_annotated_ones_are_announced_without_pods @shared", services_without_pods),
     ("long::calico_restart_moves_nothing_and_the_last_candidate_stays @shared", network_unavailable),
     ("long::election_decides_among_unavailable_nodes_without_a_profile @shared", |lab| {
-        crate::installed_without_profile(lab).and_then(|_| network_unavailable(lab))
+        crate::installed_unprotected(lab).and_then(|_| network_unavailable(lab))
     }),
     ("long::address_allocated_before_the_speakers_start_is_probed @shared", probed_at_start),
     ("long::missing_interface_and_interface_without_ipv4_are_named @shared", interface_problems),

@@ -23,7 +23,7 @@ use crate::layer2::speakers::ensure_no_reply_gap;
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::speakers_answer_through_an_api_server_outage_and_ignore_not_ready_nodes_afterwards", without_api),
     ("long::restarted_speaker_takes_its_addresses_back_in_an_outage_without_a_profile", |lab| {
-        crate::installed_without_profile(lab).and_then(|_| without_api(lab))
+        crate::installed_unprotected(lab).and_then(|_| without_api(lab))
     }),
 ];
 

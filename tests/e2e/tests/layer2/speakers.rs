@@ -72,7 +72,7 @@ pub(crate) fn ensure_no_reply_gap(lab: &Lab, served: &Served<'_>, since: Timesta
 }
 
 fn sigterm(lab: &Lab) -> Result<()> {
-    let platform = crate::installed_without_profile(lab)?;
+    let platform = crate::installed_unprotected(lab)?;
     terminate_owner(&platform, &Served::dual_stack(&platform)?)
 }
 
@@ -194,7 +194,7 @@ pub(crate) fn hold_metallbs_ports(node: &Node) -> Result<(Vec<TcpListener>, UdpS
 }
 
 fn returns_without_profile(lab: &Lab) -> Result<()> {
-    crate::installed_without_profile(lab)?;
+    crate::installed_unprotected(lab)?;
     pod_deleted(lab)?;
     drain_on(lab)
 }

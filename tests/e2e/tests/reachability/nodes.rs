@@ -71,7 +71,7 @@ fn wait_healthy(platform: &Platform<'_>) -> Result<()> {
 }
 
 fn unforeseen(lab: &Lab) -> Result<()> {
-    let platform = crate::installed_without_profile(lab)?;
+    let platform = crate::installed_unprotected(lab)?;
     platform
         .replace_spec_and_wait(&json!({"pools": [{"name": "many", "addresses": ["192.168.33.151-192.168.33.250"]}]}))?;
     let served = Served::dual_stack(&platform)?;
@@ -94,7 +94,7 @@ fn known_causes(lab: &Lab) -> Result<()> {
         for address in $addresses; do ip address add $address dev lan; done
         echo \"$routes\" | while read -r route; do ip $route; done
         sysctl -q net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0";
-    let platform = crate::installed_without_profile(lab)?;
+    let platform = crate::installed_unprotected(lab)?;
     let served = Served::dual_stack(&platform)?;
     let why = |words: &str| {
         until("`why` to name the cause", DEFAULT_TIMEOUT, || platform.shows(&["why", "served/web"], &[words]))
@@ -120,7 +120,7 @@ fn known_causes(lab: &Lab) -> Result<()> {
 }
 
 fn standby(lab: &Lab) -> Result<()> {
-    let platform = crate::installed_without_profile(lab)?;
+    let platform = crate::installed_unprotected(lab)?;
     Served::dual_stack(&platform)?;
 
     // A pod on node a would become unreachable, and `Reachable` would rightly show that.

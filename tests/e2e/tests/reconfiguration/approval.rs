@@ -85,7 +85,7 @@ pub(super) fn held_until_approved(lab: &Lab) -> Result<()> {
     approved.apply(&platform)?;
     platform.wait_settled(DEFAULT_TIMEOUT)?;
     lab.kubectl(&["delete", "loadbalancerstack", "-n", NAMESPACE, "lbstack"])?;
-    platform.shows(&["status"], &["Stack:     none; the stack was deleted while it had requireApproval", "restore"])?;
+    platform.shows(&["status"], &["Stack:     none; the stack is gone", "Restore the stack"])?;
     lab.apply(e2e::platform::STACK)?;
 
     let unguarded = Version { spec: platform.stack()?["spec"].take(), values: approved.values.clone() };

@@ -111,7 +111,7 @@ fn paused_proxy(lab: &Lab) -> Result<()> {
 
 /// The controller picks the order of the nodes at random, and only some orders tempt an address to a third node.
 fn daemon_set(lab: &Lab) -> Result<()> {
-    let platform = crate::installed_without_profile(lab)?;
+    let platform = crate::installed_unprotected(lab)?;
     let address = serve(&platform, with_pre_stop(workload::daemon_set(NAMESPACE, "web"), 2))?;
     let owner = platform.wait_owner(&address.to_string(), DEFAULT_TIMEOUT)?;
     let takeovers = || -> Result<f64> {

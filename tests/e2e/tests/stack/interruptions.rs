@@ -91,7 +91,7 @@ fn interrupted_installation(lab: &Lab) -> Result<()> {
 /// Deletes the stack and its children, and blocks the operator from recreating them.
 fn uninstall(proxied: &Proxied<'_>) -> Result<()> {
     let lab = proxied.platform.lab;
-    lab.kubectl(&["delete", "lbs", "-n", NAMESPACE, "lbstack", "--wait=true"])?;
+    lab.kubectl(&["delete", "-n", NAMESPACE, "lbs/lbstack", "daemonset/lbstack-speaker", "--wait=true"])?;
     until("the stack's children to be removed", DEFAULT_TIMEOUT, || {
         let left = ["configmap/lbstack-configuration", "secret/lbstack-membership", "daemonset/lbstack-speaker"];
         let left = lab.kubectl(&[&["get", "-n", NAMESPACE, "-o", "name", "--ignore-not-found"], &left[..]].concat())?;

@@ -9,8 +9,8 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result};
 use e2e::cluster::image;
 use e2e::lab::Lab;
-use e2e::platform::spec::usual_pool;
-use e2e::platform::{Platform, stack_without_profile};
+use e2e::platform::spec::{unprotected, usual_pool};
+use e2e::platform::{Platform, stack_with};
 use e2e::system::tools::repository;
 use e2e::system::{command, sandbox};
 use serde_json::{Value, json};
@@ -73,10 +73,10 @@ fn run_in_lab(Options { area, parts, rounds }: &Options) -> Result<()> {
     let lab = Lab::start(sandbox::enter(area.tools)?, &(area.lab)())?;
     let (platform, versions) = (Platform::new(&lab)?, versions(&lab)?);
     // Each part turns on the protections that it measures.
-    platform.install(&stack_without_profile())?;
+    platform.install(&stack_with(&unprotected()))?;
     lab.settle()?;
-    let stack =
-        stack_without_profile() + &format!("    - name: {POOL}\n      addresses: [{RANGE}]\n      autoAssign: false\n");
+    let stack = stack_with(&unprotected())
+        + &format!("    - name: {POOL}\n      addresses: [{RANGE}]\n      autoAssign: false\n");
     platform.change_stack("Add a pool for the bench", &stack)?;
     parts.iter().try_for_each(|part| {
         lab.log(format_args!("— {}", part.what));

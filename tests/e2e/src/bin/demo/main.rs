@@ -16,7 +16,7 @@ use e2e::observers::transfer::{self, Direction, Transfer};
 use e2e::platform::dead_pods::REASON;
 use e2e::platform::service::FirstAnswer;
 use e2e::platform::{
-    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, stack_without_profile, workload,
+    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, stack_with, workload,
 };
 use e2e::system::sandbox;
 use e2e::system::tools::repository;
@@ -33,12 +33,9 @@ use steps::Steps;
 /// The namespace and the Kustomization of the demonstration's workload.
 const SHOP: &str = "shop";
 
-/// A stack with the lab's usual pool, guarded, with node rules and with both switches of `fastFailover` on.
+/// A stack with the lab's usual pool, with node rules and with both switches of `fastFailover` on.
 fn stack() -> String {
-    stack_without_profile().replace(
-        "spec:\n",
-        "spec:\n  rollout: Guarded\n  nodeRules: true\n  fastFailover: {pods: true, routes: true}\n",
-    )
+    stack_with(&json!({"nodeRules": true, "fastFailover": {"pods": true, "routes": true}}))
 }
 
 fn main() -> ExitCode {

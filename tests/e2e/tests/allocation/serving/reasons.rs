@@ -154,7 +154,7 @@ pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
     };
     named("before")?;
     let address = platform.wait_address("stackless", "before", DEFAULT_TIMEOUT)?;
-    lab.kubectl(&["delete", "lbs", "-n", SYSTEM, "lbstack", "--timeout=60s"])?;
+    lab.kubectl(&["delete", "-n", SYSTEM, "lbs/lbstack", "daemonset/lbstack-speaker", "--timeout=60s"])?;
     until("the speakers and the configuration to be removed", DEFAULT_TIMEOUT, || {
         let (sets, maps) = (lab.get_json(&["daemonsets", "-n", SYSTEM])?, lab.get_json(&["configmaps", "-n", SYSTEM])?);
         let names = [&sets, &maps].into_iter().flat_map(|list| list["items"].as_array().into_iter().flatten());

@@ -30,7 +30,7 @@ pub(super) fn drains_and_is_released(lab: &Lab) -> Result<()> {
     page(&address)?;
 
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{NAMESPACE}/web")));
-    platform.replace_spec_and_wait(&json!({"onRemoval": "Release", "pools": [usual_pool()]}))?;
+    platform.replace_spec_approved(&json!({"onRemoval": "Release", "pools": [usual_pool()]}))?;
     let next = until("an address from the remaining pool", DEFAULT_TIMEOUT, || {
         let held = platform.addresses(NAMESPACE, "web")?;
         ensure!(held.len() == 1 && held[0] != address, "it holds {held:?}");
