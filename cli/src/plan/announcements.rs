@@ -141,7 +141,7 @@ fn reason(
 ) -> String {
     let holder = [(key, Labels::from_iter(outcome.labels.clone()))];
     match reach.pool(address) {
-        _ if !speakers.are_running => "there are no speakers without a stack".to_owned(),
+        _ if !speakers.are_running => "the stack is deleted".to_owned(),
         None => "it is in no pool".to_owned(),
         Some(_) if !is_served(outcome) => "lbstack no longer serves the Service's class".to_owned(),
         Some(pool) if pool.spec.advertise == Some(Advertise::None) => format!("pool {} has advertise: None", pool.name),

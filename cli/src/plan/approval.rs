@@ -76,5 +76,5 @@ fn hold(simulation: &Simulation, [before, after]: [&Decision; 2], nodes: &[Node]
     let [old, new] = Speakers::before_and_after([before, after], nodes).map(|it| it.nodes);
     let nodes = old.as_deref().zip(new.as_deref()).map(Into::into);
     let cluster = Surroundings { holdings: &holdings, nodes, is_held: false };
-    guard::check(&after.evaluation, (active, &History::default()), cluster)
+    guard::check(&after.evaluation, active, &History::default(), cluster)
 }

@@ -25,6 +25,9 @@ pub mod compare;
 
 pub use announcers::{Announcement, Announcers, Comparison, Holders, Loss, Node, NodeState, SpeakerNodes};
 
+/// The start of the name of a pool's implicit advertisement. It is a stored format.
+pub(crate) const IMPLICIT_PREFIX: &str = "implicit-";
+
 /// The pools, advertisements and peers of a configuration. It leaves out what this release cannot resolve.
 #[derive(Debug)]
 pub struct Reach<'a> {
@@ -144,10 +147,26 @@ impl<'a> Reach<'a> {
     /// Whether the holder of an address loses it under this configuration.
     #[must_use]
     pub fn releases(&self, address: IpAddr) -> bool {
-        let offers = |pool: &AcceptedPool| {
-            entry(pool, address).is_some() && !(pool.spec.avoid_buggy_ips == Some(true) && is_buggy(address))
+        self.content.on_removal == OnRemoval::Release && !self.offers(address)
+    }
+
+    /// A pool with an implicit advertisement to which this configuration may move the holder of an address.
+    pub(crate) fn implicit_successor(&self, address: IpAddr) -> Option<&'a str> {
+        if self.content.on_removal != OnRemoval::Renumber || self.offers(address) {
+            return None;
+        }
+        let assigns = |pool: &AcceptedPool| {
+            pool.spec.auto_assign != Some(false)
+                && resolve::ranges(&pool.spec.addresses).any(|range| range.family() == Family::of(address))
         };
-        self.content.on_removal == OnRemoval::Release && !self.pool(address).is_some_and(offers)
+        let mut pools = self.accepted_pools.iter().filter(|pool| assigns(pool)).map(|pool| pool.name.as_str());
+        pools.find(|pool| self.advertisements_of(pool).any(Advertisement::is_default))
+    }
+
+    fn offers(&self, address: IpAddr) -> bool {
+        self.pool(address).is_some_and(|pool| {
+            entry(pool, address).is_some() && !(pool.spec.avoid_buggy_ips == Some(true) && is_buggy(address))
+        })
     }
 
     /// Whether the address is one of `spec.apiServer`.
@@ -205,6 +224,11 @@ fn advertisements(content: &Content) -> Vec<Advertisement<'_>> {
 }
 
 impl<'a> Advertisement<'a> {
+    /// Whether it stands in for a missing advertisement. The copy of a user's advertisement for a draining pool does not.
+    pub(crate) fn is_default(&self) -> bool {
+        self.implicit.is_some() && self.name.starts_with(IMPLICIT_PREFIX)
+    }
+
     pub(crate) fn has_pool(&self, name: &str) -> bool {
         self.pools.iter().any(|pool| pool.as_str() == name)
     }

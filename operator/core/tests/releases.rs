@@ -92,7 +92,7 @@ fn guard_holds_no_upgrade_back() {
             }
         }
         let cluster = Surroundings { holdings: &holdings, nodes: None, is_held: false };
-        let hold = guard::check(&decided.evaluation, (&stored.content, &History::default()), cluster);
+        let hold = guard::check(&decided.evaluation, &stored.content, &History::default(), cluster);
         assert!(hold.is_none(), "{release}: {hold:?}");
     }
 }

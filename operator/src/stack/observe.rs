@@ -98,10 +98,12 @@ pub(crate) fn participants(cache: &Cache, nodes: &[Node]) -> Vec<Participant> {
 
 /// The nodes that have a speaker, with the interfaces that it has reported, and those that `spec` would give one.
 ///
-/// A node that is down keeps its interfaces, so that a reboot lets no change through that the guard holds back.
+/// A node that is down keeps its interfaces, so that a reboot lets no change through that the guard holds back. For the
+/// same reason, every report counts while the DaemonSet is missing.
 pub(crate) fn announcers(cache: &Cache, namespace: &str, spec: &SpeakersSpec, holdings: &Holdings) -> Vec<reach::Node> {
-    let Some(set) = cache.get(Watched::Objects(Kind::DaemonSet), namespace, object::SPEAKER) else { return Vec::new() };
-    let (present, wanted) = (&set["spec"]["template"]["spec"], daemonset::pod(spec, &OwnPod::default()));
+    let set = cache.get(Watched::Objects(Kind::DaemonSet), namespace, object::SPEAKER);
+    let present = set.map_or(&Value::Null, |set| &set["spec"]["template"]["spec"]);
+    let wanted = daemonset::pod(spec, &OwnPod::default());
     let read = |node: &Node| {
         let speaker = cache.speakers.get(&node.name).filter(|_| is_selected(node, present));
         let interfaces = speaker.and_then(|speaker| speaker.interfaces.clone());

@@ -48,12 +48,11 @@ pub(super) fn config_maps(ownership: &Ownership, configuration: &Configuration, 
     let text = serde_json::to_string(configuration).unwrap_or_default();
     let ownership = Ownership { stack: None, ..ownership.clone() };
     let mut data = json!({object::CONFIGURATION_KEY: text});
-    let copy = ownership.child(Kind::ConfigMap, object::CONFIGURATION_COPY, json!({"data": data}));
-
     if !turns.nodes.is_empty() {
         data[object::TURNS_KEY] = json!(turns).to_string().into();
     }
-    vec![copy, ownership.child(Kind::ConfigMap, object::CONFIGURATION, json!({"data": data}))]
+    let config_map = |name| ownership.child(Kind::ConfigMap, name, json!({"data": data}));
+    [object::CONFIGURATION_COPY, object::CONFIGURATION].map(config_map).into()
 }
 
 /// The speakers' headless Service. Its EndpointSlices show which are Ready, and where Prometheus can scrape them.

@@ -12,7 +12,7 @@ use crate::stack::observe;
 use crate::stack::own_pod;
 use crate::wake::Wake;
 use crds::configuration::{Configuration, Turns};
-use crds::names::object::{BGP_PASSWORDS, CONFIGURATION, MEMBERSHIP_SECRET, TURNS_KEY};
+use crds::names::object::{BGP_PASSWORDS, CONFIGURATION, CONFIGURATION_COPY, MEMBERSHIP_SECRET, TURNS_KEY};
 use crds::stack::Rollout;
 use operator_core::address::Holdings;
 use operator_core::stack::children::daemonset;
@@ -106,16 +106,25 @@ impl Controller {
             content.password_revision =
                 password::revision(&self.collected_passwords(), revision, &evaluation.passwords);
         }
-        let Some(holdings) = holdings.filter(|_| !matches!(presence, StackPresence::Gone)) else { return evaluation };
+        if stack.is_some_and(|stack| self.is_first_install(stack)) || matches!(presence, StackPresence::Gone) {
+            return evaluation;
+        }
+        let Some(holdings) = holdings else { return evaluation };
 
         if let Some(active) = active {
             let speakers = evaluation.spec.as_ref().map(daemonset::settings).unwrap_or_default();
             let nodes = observe::announcers(&self.cache, &self.context.namespace, &speakers, holdings);
-            guard::apply(&mut evaluation, stack, (active, &self.history), holdings, &nodes);
+            guard::apply(&mut evaluation, stack, active, &self.history, (holdings, &nodes));
         } else if self.has_lost_configuration() && !holdings.by_address.is_empty() {
             missing::hold_after_loss(&mut evaluation, stack);
         }
         evaluation
+    }
+
+    /// Whether a stack has yet to get speakers. An uninstall leaves the stored configuration behind, but nothing uses it.
+    fn is_first_install(&self, stack: &Stack) -> bool {
+        let was_accepted = self.last_good.as_ref().is_some_and(|(uid, _)| *uid == stack.uid);
+        !self.has_speakers() && !was_accepted && !guard::is_holding(stack)
     }
 
     /// Whether speakers use a configuration that this operator does not have.
@@ -130,7 +139,8 @@ impl Controller {
     /// The turns to store beside the `wanted` configuration.
     fn turns(&mut self, wanted: Option<&Configuration>, holdings: Option<&Holdings>, wake: &mut Wake) -> Turns {
         let namespace = &self.context.namespace;
-        let config_map = self.cache.get(Watched::Objects(Kind::ConfigMap), namespace, CONFIGURATION);
+        let get = |name| self.cache.get(Watched::Objects(Kind::ConfigMap), namespace, name);
+        let config_map = get(CONFIGURATION).or_else(|| get(CONFIGURATION_COPY));
         let stored = Turns::read(config_map.and_then(|it| it["data"][TURNS_KEY].as_str()));
         let Some((wanted, holdings)) = wanted.zip(holdings) else { return stored };
         let participants = observe::participants(&self.cache, &observe::nodes(&self.cache, Some(holdings)));
@@ -203,7 +213,8 @@ impl Controller {
     }
 
     /// Whether the active configuration must not change yet. Either the holdings are unknown, or the rest of the commit
-    /// matters: its next object may offer removed addresses again, and an approval is for the commit as a whole.
+    /// matters: its next object may offer removed addresses again, an approval is for the commit as a whole, and a
+    /// guard that the commit turns off must still evaluate its other objects.
     fn must_wait(
         &mut self,
         pass: Pass,
@@ -221,7 +232,8 @@ impl Controller {
         let Some(holdings) = holdings else { return true };
         let offered = digest_of_offered(&wanted.content);
         let is_guarded = present.content.require_approval && offered != digest_of_offered(&present.content);
-        if !is_guarded && !takes_from_holders(&present.content, &wanted.content, &holdings.by_address) {
+        let ends_guard = present.content.rollout == Rollout::Guarded && wanted.content.rollout != Rollout::Guarded;
+        if !is_guarded && !ends_guard && !takes_from_holders(&present.content, &wanted.content, &holdings.by_address) {
             self.removals.remove(&pass);
             return false;
         }

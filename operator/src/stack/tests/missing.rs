@@ -53,7 +53,7 @@ async fn deleted_stack_keeps_its_configuration_and_speakers_across_a_restart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn guard_judges_separate_objects_while_the_stack_is_gone() {
+async fn guard_evaluates_separate_objects_while_the_stack_is_gone() {
     let (api, operator) = running().await;
     api.remove(STACK);
     sleep(Duration::from_secs(60)).await;
@@ -72,6 +72,41 @@ async fn configuration_of_a_deleted_stack_ends_with_its_speakers() {
     api.remove(SET);
     sleep(Duration::from_secs(60)).await;
     assert_eq!((operator.number(), api.get(CONFIG), api.get(COPY)), (0, None, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn guard_evaluates_the_later_objects_of_the_commit_that_turns_it_off() {
+    let (api, operator) = running().await;
+    api.edit(STACK, |stack| stack["spec"]["rollout"] = json!("Staged"));
+    sleep(Duration::from_secs(1)).await;
+    api.put(ADVERTISEMENT, json!({"metadata": {}, "spec": {"interfaces": ["eht0"]}}));
+    settle(&api).await;
+    assert_eq!((operator.number(), is(&api, "Stalled")), (1, "True/WouldWithdraw".to_owned()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn configuration_that_an_uninstall_has_left_holds_no_install_back() {
+    let (api, operator) = running().await;
+    let spec = api.get(STACK).unwrap()["spec"].clone();
+    api.edit(STACK, |stack| stack["spec"]["requireApproval"] = json!(true));
+    settle(&api).await;
+    operator.kill();
+    [STACK, SET].into_iter().for_each(|path| api.remove(path));
+
+    api.put(STACK, stack(spec));
+    let _operator = start(&api).await;
+    assert!(is_ready(&api), "{}", api.get(STACK).unwrap()["status"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn deleted_daemonset_returns_and_approves_nothing() {
+    let (api, operator) = running().await;
+    set_spec(&api, answering_on("eht0"));
+    settle(&api).await;
+    api.remove(SET);
+    settle(&api).await;
+    assert_eq!((operator.number(), is(&api, "Stalled")), (1, "True/WouldWithdraw".to_owned()));
+    assert!(api.get(SET).is_some());
 }
 
 #[tokio::test(start_paused = true)]

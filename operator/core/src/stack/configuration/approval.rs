@@ -8,7 +8,6 @@ use crate::digest::digest_of;
 use crds::configuration::{Content, SpeakerPlacement};
 use serde_json::json;
 use std::collections::VecDeque;
-use std::iter::once;
 
 pub mod losses;
 
@@ -36,22 +35,18 @@ pub fn required(active: &Content, wanted: &Content) -> Vec<Loss> {
 #[must_use]
 pub fn id(active: &Content, wanted: &Content, placement: Option<SpeakerPlacement>) -> String {
     let losses = required(active, wanted);
-    let [mut old, mut new] = [active, wanted].map(without_holders);
     let is_only_placement = if losses.is_empty() {
-        // Only a configuration with `requireApproval` records the placement.
-        let is_unchanged = old == new;
-        new.speaker_placement = placement;
-        is_unchanged
+        without_holders(active) == without_holders(wanted)
     } else {
         // 0.4.0 did not count `NodeRules`.
         losses.iter().filter(|loss| **loss != Loss::NodeRules).eq([&Loss::Placement])
     };
 
-    for content in [&mut old, &mut new] {
-        content.speakers.ports = None;
-        if !is_only_placement {
-            content.speaker_placement = None;
-        }
+    let [mut old, mut new] = [active, wanted].map(covered_by_id);
+    if is_only_placement {
+        // Only a configuration with `requireApproval` records the placement.
+        old.speaker_placement.clone_from(&active.speaker_placement);
+        new.speaker_placement = if losses.is_empty() { placement } else { wanted.speaker_placement.clone() };
     }
     format!("change-{}", &digest_of(&json!([old, new]))[..ID_DIGITS])
 }
@@ -66,25 +61,28 @@ pub struct History(VecDeque<Content>);
 impl History {
     /// Records that `active` has replaced `former`.
     pub fn record(&mut self, former: &Content, active: &Content) {
-        let former = without_holders(former);
-        if former != without_holders(active) {
-            self.0.push_front(former);
+        if covered_by_id(former) != covered_by_id(active) {
+            self.0.push_front(former.clone());
             self.0.truncate(HISTORY_LENGTH);
         }
     }
 
-    /// The configurations from which an approval of `wanted` may start. They end where `wanted` was last active, because
-    /// an approval that has been used must not approve the removal of what was added since.
-    pub(super) fn starts<'a>(&'a self, active: &'a Content, wanted: &Content) -> impl Iterator<Item = &'a Content> {
-        let covered_by_id = |content: &Content| {
-            let mut content = Content { speaker_placement: None, ..without_holders(content) };
-            content.speakers.ports = None;
-            content
-        };
+    /// The earlier configurations from which an approval of `wanted` may start. They end where `wanted` was last active,
+    /// because an approval that has been used must not approve the removal of what was added since.
+    pub(super) fn starts(&self, active: &Content, wanted: &Content) -> Vec<&Content> {
         let wanted = covered_by_id(wanted);
-        let since_wanted = once(active).chain(&self.0).take_while(move |it| covered_by_id(it) != wanted);
-        once(active).chain(since_wanted.skip(1))
+        if covered_by_id(active) == wanted {
+            return Vec::new();
+        }
+        self.0.iter().take_while(|earlier| covered_by_id(earlier) != wanted).collect()
     }
+}
+
+/// The part of a configuration that every ID covers.
+fn covered_by_id(content: &Content) -> Content {
+    let mut content = Content { speaker_placement: None, ..without_holders(content) };
+    content.speakers.ports = None;
+    content
 }
 
 #[cfg(test)]

@@ -54,9 +54,9 @@ pub struct Surroundings<'a> {
 pub fn apply(
     evaluation: &mut Evaluation,
     stack: Option<&Stack>,
-    (active, history): (&Content, &History),
-    holdings: &Holdings,
-    nodes: &[Node],
+    active: &Content,
+    history: &History,
+    (holdings, nodes): (&Holdings, &[Node]),
 ) {
     let before = Vec::from_iter(nodes.iter().filter(|node| node.interfaces.is_some()));
     let after = match &evaluation.spec {
@@ -68,23 +68,42 @@ pub fn apply(
         return;
     }
 
-    let validity = stack.and_then(|stack| condition::get(&stack.status.conditions, ConditionType::ConfigurationValid));
-    let is_held = validity.is_some_and(|it| it.reason == Reason::WouldWithdraw.as_str());
-    let cluster = Surroundings { holdings, nodes: Some([&before, &after]), is_held };
-    let Some(hold) = check(evaluation, (active, history), cluster).filter(|hold| !hold.is_approved) else { return };
+    let cluster = Surroundings { holdings, nodes: Some([&before, &after]), is_held: stack.is_some_and(is_holding) };
+    let Some(hold) = check(evaluation, active, history, cluster).filter(|hold| !hold.is_approved) else { return };
     // The rest of the commit may add the missing path, or the approval.
     let error = hold.refusal(stack, evaluation.approved()).between_objects();
     evaluation.hold(Some(active), error);
 }
 
+/// Whether the stack's status says that the guard holds a change back.
+#[must_use]
+pub fn is_holding(stack: &Stack) -> bool {
+    let validity = condition::get(&stack.status.conditions, ConditionType::ConfigurationValid);
+    validity
+        .is_some_and(|it| [Reason::WouldWithdraw, Reason::ApprovalRequired].map(Reason::as_str).contains(&&*it.reason))
+}
+
 /// The hold that replacing `active` by the evaluated configuration meets, if any.
 #[must_use]
-pub fn check(
-    evaluation: &Evaluation,
-    (active, history): (&Content, &History),
-    cluster: Surroundings<'_>,
-) -> Option<Hold> {
+pub fn check(evaluation: &Evaluation, active: &Content, history: &History, cluster: Surroundings<'_>) -> Option<Hold> {
     let wanted = evaluation.content.as_ref()?;
+    let mut hold = hold(evaluation, [active, wanted], cluster)?;
+    if hold.is_approved || evaluation.approved().is_none() {
+        return Some(hold);
+    }
+
+    // An approval from an earlier configuration covers only the effects that it had there.
+    for start in history.starts(active, wanted) {
+        let Some(seen) = self::hold(evaluation, [start, wanted], cluster).filter(|seen| seen.is_approved) else {
+            continue;
+        };
+        hold.is_approved |= hold.removals.iter().all(|removal| seen.removals.contains(removal))
+            && hold.outcomes.iter().all(|outcome| seen.outcomes.contains(outcome));
+    }
+    Some(hold)
+}
+
+fn hold(evaluation: &Evaluation, [active, wanted]: [&Content; 2], cluster: Surroundings<'_>) -> Option<Hold> {
     let change = Change::new(active, wanted, cluster);
     let mut outcomes = if is_on(active, wanted) { change.outcomes() } else { Vec::new() };
     let mut losses = approval::required(active, wanted);
@@ -95,14 +114,10 @@ pub fn check(
         return None;
     }
 
-    let placement = placement(evaluation);
-    let mut starts = history.starts(active, wanted);
-    let is_approved = evaluation
-        .approved()
-        .is_some_and(|given| starts.any(|start| approval::id(start, wanted, placement.clone()) == given));
+    let id = approval::id(active, wanted, placement(evaluation));
     let removals = Vec::from_iter(losses.iter().map(ToString::to_string));
     outcomes.retain(|outcome| !removals.contains(outcome));
-    Some(Hold { id: approval::id(active, wanted, placement), is_approved, removals, outcomes })
+    Some(Hold { is_approved: evaluation.approved() == Some(&id), id, removals, outcomes })
 }
 
 /// The ID of replacing `active` by the evaluated configuration, if anything guards that change.
@@ -138,7 +153,7 @@ pub fn may_hold(active: &Content, wanted: &Content, placements: [SpeakerPlacemen
         || !keeps_speakers(&placements[0], &placements[1])
 }
 
-/// The guard of the active configuration also judges the commit that turns it off.
+/// The guard of the active configuration also evaluates the commit that turns it off.
 fn is_on(active: &Content, wanted: &Content) -> bool {
     active.rollout == Rollout::Guarded || wanted.rollout == Rollout::Guarded
 }

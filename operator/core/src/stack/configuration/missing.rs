@@ -38,7 +38,7 @@ pub fn hold_after_loss(evaluation: &mut Evaluation, stack: Option<&Stack>) {
 
     let revision = last.and_then(|last| last.revision.as_ref()).map(|it| format!(" ({it})")).unwrap_or_default();
     let why = format!(
-        "the ConfigMaps {CONFIGURATION} and {CONFIGURATION_COPY} are lost, so the guard cannot judge this configuration, \
+        "the ConfigMaps {CONFIGURATION} and {CONFIGURATION_COPY} are lost, so the guard cannot evaluate this configuration, \
          and the speakers keep theirs. Restore one of the ConfigMaps, revert to the stack that was last \
          accepted{revision}, or set spec.approved to {id}"
     );

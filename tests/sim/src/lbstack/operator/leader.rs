@@ -131,9 +131,9 @@ impl Leader {
         guard::apply(
             &mut evaluation,
             Some(&stack),
-            (&active, &History::default()),
-            &self.holdings,
-            &Vec::from_iter(announcers),
+            &active,
+            &History::default(),
+            (&self.holdings, &Vec::from_iter(announcers)),
         );
         let Some(content) = evaluation.content else { return };
         if !evaluation.errors.is_empty() {

@@ -4,6 +4,7 @@
 //! if none selects it. A direct pool is not announced in that case, as in MetalLB; `draining.rs` makes an exception for
 //! a pool that used to be in the stack.
 
+use crate::reach::IMPLICIT_PREFIX;
 use crds::configuration::{AcceptedBGPAdvertisement, AcceptedL2Advertisement, AcceptedPool, Content, Origin};
 use crds::ip_address_pool::Advertise;
 use crds::selector;
@@ -12,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// The name of a pool's implicit advertisement.
 pub(super) fn implicit_name(pool: &str) -> String {
-    format!("implicit-{pool}")
+    format!("{IMPLICIT_PREFIX}{pool}")
 }
 
 /// Fills in, for each advertisement, the names of the pools that it selects.

@@ -33,7 +33,7 @@ impl Cluster {
         let presence = stack.map_or(StackPresence::Grace, StackPresence::Here);
         let mut evaluation =
             evaluate(&commit.manifests[..], Settings::default(), presence, Some(&active), Some(&holdings));
-        guard::apply(&mut evaluation, stack, (&active.content, &self.history), &holdings, &nodes);
+        guard::apply(&mut evaluation, stack, &active.content, &self.history, (&holdings, &nodes));
         if !evaluation.errors.is_empty() {
             return Decision { evaluation, ..self.state() };
         }
@@ -387,6 +387,28 @@ fn used_approval_lets_no_later_removal_through() {
         );
         assert_eq!(cluster.apply(commit(&without_peers)).evaluation.errors.len(), 1);
     }
+}
+
+#[test]
+fn approval_does_not_cover_what_was_added_after_the_plan() {
+    let with = |peers: Value| guarded(&json!({"requireApproval": false, "bgpPeers": peers}));
+    let (first, second) = (peer("first", "192.0.2.254"), peer("second", "192.0.2.253"));
+    let mut cluster = running(&with(json!([first])), &["a"]);
+    let id = id(&cluster.apply(commit(&with(json!([])))));
+    assert_eq!(cluster.apply(commit(&with(json!([first, second])))).evaluation.errors, []);
+    assert_eq!(cluster.apply(commit(&approved(&with(json!([])), &id))).evaluation.errors.len(), 1);
+}
+
+#[test]
+fn draining_pool_that_returns_without_its_advertisement_is_held() {
+    let peers = json!([peer("tor", "192.0.2.254")]);
+    let returned = guarded(&json!({"requireApproval": false, "bgpPeers": peers}));
+    let mut routed = returned.clone();
+    routed["bgpAdvertisements"] = json!([{"name": "routed"}]);
+    let mut cluster = running(&routed, &["a"]);
+    assert_eq!(cluster.apply(commit(&json!({"bgpPeers": peers}))).evaluation.errors, []);
+    let errors = cluster.apply(commit(&returned)).evaluation.errors;
+    assert!(errors[0].why.contains("hidden address 192.0.2.1 of web/a through layer 2"), "{errors:?}");
 }
 
 fn is_held(old: &Value, new: &Value, services: &[&str]) -> bool {

@@ -171,6 +171,10 @@ impl<'a> Change<'a> {
                 let cause = format!("pool {pool} has no advertisement of its own, so it gets an implicit one");
                 exposed.add(cause, (address, services), way.to_string());
             }
+            if let Some(pool) = comparison.exposing_pool(address, &former) {
+                let cause = "spec.onRemoval is Renumber, and that pool has an implicit advertisement".to_owned();
+                exposed.add(cause, (address, services), format!("a new address of pool {pool}"));
+            }
         }
         exposed.phrases(|addresses, ways| format!("would announce the hidden address {addresses} through {ways}"))
     }

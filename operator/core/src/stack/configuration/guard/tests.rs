@@ -64,7 +64,7 @@ impl Cluster {
         let active = active::next(None, 0, evaluate(&old, None).content.unwrap());
         let mut evaluation = evaluate(&new, Some(&active));
         assert_eq!(evaluation.errors, []);
-        apply(&mut evaluation, Some(&new), (&active.content, &History::default()), &self.holdings, &self.nodes);
+        apply(&mut evaluation, Some(&new), &active.content, &History::default(), (&self.holdings, &self.nodes));
         let error = evaluation.errors.pop()?;
         assert_eq!((evaluation.content.as_ref(), evaluation.spec), (Some(&active.content), None));
         Some(error.to_string())
@@ -217,7 +217,9 @@ fn hidden_service_is_not_announced_through_an_implicit_advertisement() {
     let silenced = json!({"pools": [{"name": "main", "addresses": ["192.0.2.0/28"], "advertise": "None"}]});
     let of_one_pool = edited(&hidden, "l2Advertisements", &json!({"ipAddressPools": ["main"]}));
     let renamed = with(&of_one_pool, "pools", json!([{"name": "renamed", "addresses": ["192.0.2.0/28"]}]));
+    let renumbered = json!({"onRemoval": "Renumber", "pools": [{"name": "next", "addresses": ["192.0.2.32/28"]}]});
     for (old, new, ways) in [
+        (&silenced, &renumbered, "a new address of pool next"),
         (&hidden, &json!({}), "layer 2"),
         (&silenced, &json!({}), "layer 2"),
         (&of_one_pool, &renamed, "layer 2"),

@@ -130,8 +130,8 @@ impl Cluster {
         };
         let mut evaluation =
             evaluate(manifests, Settings::default(), presence, Some(&self.active), Some(&self.holdings));
-        let active = (&self.active.content, &History::default());
-        guard::apply(&mut evaluation, stack, active, &self.holdings, &self.reported_nodes());
+        let (active, history) = (&self.active.content, &History::default());
+        guard::apply(&mut evaluation, stack, active, history, (&self.holdings, &self.reported_nodes()));
         let is_same = evaluation.content.as_ref() == Some(&self.active.content);
         if let Some(error) = evaluation.errors.first() {
             assert!(is_same, "the configuration has changed despite this error: {error}");
