@@ -218,6 +218,13 @@ pub struct AcceptedPool {
     /// does not offer them, even if `addresses` still contains them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub draining_node_addresses: Vec<String>,
+    /// The part of each CIDR with host bits that lies below the address that its author typed. It belongs to the pool,
+    /// but a Service gets such an address only if it is requested, reserved or retained.
+    ///
+    /// Only the allocator needs this, so it is not part of the digest or of an approval's ID. The ConfigMap has it under
+    /// [`crate::names::object::BELOW_START_KEY`].
+    #[serde(skip)]
+    pub below_start: Vec<String>,
 }
 
 impl AcceptedPool {

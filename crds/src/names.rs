@@ -19,6 +19,8 @@ pub mod object {
     pub const CONFIGURATION_KEY: &str = "configuration.json";
     /// The key of that ConfigMap that holds the turns of a staged rollout.
     pub const TURNS_KEY: &str = "turns.json";
+    /// The key of that ConfigMap that holds each pool's [`crate::configuration::AcceptedPool::below_start`].
+    pub const BELOW_START_KEY: &str = "below-start.json";
     /// The key of that ConfigMap that lists the nodes that `fastFailover.paths` has taken out.
     pub const TAKEN_OUT_KEY: &str = "taken-out.json";
     /// The key of [`BGP_PASSWORDS`] that holds the revision of the passwords. No peer can have this name.

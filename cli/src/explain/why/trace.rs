@@ -206,6 +206,8 @@ fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
         info(format!("it {setting}, so no Service gets it"))
     } else if let Some(holder) = last_holder {
         info(format!("no Service holds it; {holder} held it last and gets it back first"))
+    } else if pool.below_start.iter().any(contains) {
+        info("it is below the start of the pool's CIDR, so only a Service that requests it gets it".to_owned())
     } else {
         info("no Service holds it".to_owned())
     };

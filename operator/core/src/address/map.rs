@@ -41,7 +41,7 @@ pub enum State {
     Draining,
     /// A Service holds it.
     Held,
-    /// `exclude` or `avoidBuggyIPs` leaves it out.
+    /// `exclude` or `avoidBuggyIPs` leaves it out, or it is unused and below the start of its CIDR.
     Excluded,
     /// A node, a gateway, a subnet or another controller's Service uses it.
     Blocked,
@@ -92,8 +92,11 @@ fn pool_map(pool: &AcceptedPool, used: &BTreeMap<IpAddr, State>) -> PoolMap {
     let taken: Vec<_> = offered.iter().copied().flat_map(within).map(|(at, state)| (at.into(), state)).collect();
     let free = AddressRange::difference(&offered, &Vec::from_iter(taken.iter().map(|(range, _)| *range)));
 
+    let from_start = AddressRange::difference(&free, &parse(&pool.below_start));
+    let excluded = [excluded, AddressRange::difference(&free, &from_start)].concat();
+
     let mut parts = taken;
-    for (ranges, state) in [(draining, State::Draining), (excluded, State::Excluded), (free, State::Free)] {
+    for (ranges, state) in [(draining, State::Draining), (excluded, State::Excluded), (from_start, State::Free)] {
         parts.extend(ranges.into_iter().map(|range| (range, state)));
     }
     parts.sort_unstable();

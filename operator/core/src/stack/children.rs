@@ -10,6 +10,7 @@ pub mod node_rules;
 pub mod passwords;
 pub mod plan;
 
+use crate::stack::configuration::active::write_below_start;
 use crate::stack::object::{Child, Kind, Ownership};
 use crds::configuration::Turns;
 use crds::names::{label, object};
@@ -50,6 +51,9 @@ pub(super) fn config_maps(ownership: &Ownership, configuration: &Configuration, 
     let mut data = json!({object::CONFIGURATION_KEY: text});
     if !turns.nodes.is_empty() {
         data[object::TURNS_KEY] = json!(turns).to_string().into();
+    }
+    if let Some(below_start) = write_below_start(&configuration.content) {
+        data[object::BELOW_START_KEY] = below_start.into();
     }
     let config_map = |name| ownership.child(Kind::ConfigMap, name, json!({"data": data}));
     [object::CONFIGURATION_COPY, object::CONFIGURATION].map(config_map).into()

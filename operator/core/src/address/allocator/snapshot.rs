@@ -25,7 +25,7 @@ pub(super) fn holdings(registry: &Registry) -> Holdings {
             holdings.warnings.extend(warnings(registry, *address, holders));
         }
         match place.pool().and_then(|pool| holdings.pools.get_mut(&pool.name)) {
-            Some(counters) => count(counters, *address, matches!(place, Place::Offered(_))),
+            Some(counters) => count(counters, *address, place),
             None => _ = holdings.forgotten.insert(*address, granted_from(registry, *address, holders)),
         }
     }
@@ -39,7 +39,7 @@ pub(super) fn holdings(registry: &Registry) -> Holdings {
             ..Warning::new(AnnouncementReason::AddressConflict, format!("a Service holds the address, which {setting}"))
         }));
         holdings.node_addresses.extend(addresses.node_address(address).filter(|_| is_held).map(|_| address));
-        let Some(pool) = pool_index.offering(address) else { continue };
+        let Some(pool) = pool_index.offering(address).filter(|pool| !pool.is_below_start(address)) else { continue };
         let Some(counters) = holdings.pools.get_mut(&pool.name) else { continue };
         if !addresses.is_open_node_address(address) {
             counters.blocked += i64::from(!is_held);
@@ -73,10 +73,15 @@ fn granted_from(registry: &Registry, address: IpAddr, holders: &[ServiceKey]) ->
     pool.unwrap_or_else(|| UNKNOWN_POOL.to_owned())
 }
 
-fn count(counters: &mut PoolCounters, address: IpAddr, offered: bool) {
+fn count(counters: &mut PoolCounters, address: IpAddr, place: Place<'_>) {
     let assigned = if address.is_ipv4() { &mut counters.assigned_v4 } else { &mut counters.assigned_v6 };
     *assigned += 1;
-    if !offered {
+    let Place::Offered(pool) = place else {
         counters.draining += 1;
+        return;
+    };
+    if pool.is_below_start(address) && !pool.reserved.contains_key(&address) {
+        let total = if address.is_ipv4() { &mut counters.total_v4 } else { &mut counters.total_v6 };
+        *total = total.saturating_add(1);
     }
 }

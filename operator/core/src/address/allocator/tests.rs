@@ -6,6 +6,7 @@ mod eviction;
 mod exchange;
 mod history;
 mod holders;
+mod host_bits;
 mod metallb_assignment;
 mod metallb_controller;
 mod metallb_pools;

@@ -92,13 +92,29 @@ pub fn canonical(spec: &IPAddressPoolSpec) -> IPAddressPoolSpec {
     spec
 }
 
-/// One sentence for each CIDR with host bits: it covers addresses below the one that its author typed.
+/// The part of each CIDR in `addresses` that lies below the address that its author typed, in canonical form.
+#[must_use]
+pub fn below_start(spec: &IPAddressPoolSpec) -> Vec<String> {
+    let mut below = Vec::new();
+    for network in with_host_bits(&spec.addresses) {
+        let from_start = AddressRange::new(network.addr(), network.broadcast());
+        below.extend(AddressRange::difference(&[network.into()], &Vec::from_iter(from_start)));
+    }
+    below.iter().map(AddressRange::to_string).collect()
+}
+
+/// One sentence for each CIDR with host bits, which says what it means.
 pub fn host_bit_notes(spec: &IPAddressPoolSpec) -> impl Iterator<Item = String> {
-    let items = spec.addresses.iter().chain(&spec.exclude).flat_map(|entry| items(entry).unwrap_or_default());
-    let networks = items.filter_map(|item| item.parse::<IpNet>().ok());
-    networks
-        .filter(|network| *network != network.trunc())
-        .map(|network| format!("{network} has host bits and means {}-{}", network.network(), network.broadcast()))
+    let listed = with_host_bits(&spec.addresses)
+        .map(|network| format!("{network} has host bits and gives out {}-{}", network.addr(), network.broadcast()));
+    let excluded = with_host_bits(&spec.exclude)
+        .map(|network| format!("{network} has host bits and excludes {}-{}", network.network(), network.broadcast()));
+    listed.chain(excluded)
+}
+
+fn with_host_bits(entries: &[String]) -> impl Iterator<Item = IpNet> {
+    let items = entries.iter().flat_map(|entry| items(entry).unwrap_or_default());
+    items.filter_map(|item| item.parse::<IpNet>().ok()).filter(|network| *network != network.trunc())
 }
 
 /// Rewrites each CIDR with leading zeros in decimal, as 0.1.0 read it. Returns one warning for each.

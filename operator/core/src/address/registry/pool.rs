@@ -40,6 +40,8 @@ pub(crate) struct Pool {
     pub(crate) draining: Vec<AddressRange>,
     /// The part of `draining` that was allocated while the pool allowed node addresses.
     pub(crate) draining_node_addresses: Vec<AddressRange>,
+    /// See [`AcceptedPool::below_start`].
+    pub(crate) below_start: Vec<AddressRange>,
 }
 
 /// One range of a pool.
@@ -50,7 +52,7 @@ pub(crate) struct Slot {
     pub(crate) extent: IntervalSet,
     /// The part of `extent` that `exclude` and `avoidBuggyIPs` leave.
     pub(crate) offered: IntervalSet,
-    /// The part of `offered` that is not held, blocked, reserved or retained.
+    /// The part of `offered` that is not held, blocked, reserved, retained or below the start of its CIDR.
     pub(crate) free: IntervalSet,
 }
 
@@ -64,6 +66,7 @@ impl Pool {
         exclude.extend(&draining_node_addresses);
         let avoid_buggy = spec.avoid_buggy_ips.unwrap_or(false);
         let slots = ranges(&accepted.name, "addresses", &spec.addresses);
+        let below_start = ranges(&accepted.name, "addresses", &accepted.below_start);
         Self {
             name: accepted.name.clone(),
             auto_assign: spec.auto_assign.unwrap_or(true),
@@ -76,10 +79,11 @@ impl Pool {
             quota: allocation.and_then(|a| a.quota).and_then(|quota| quota.try_into().ok()),
             used: BTreeMap::new(),
             retained: BTreeMap::new(),
-            slots: slots.iter().map(|range| Slot::new(range, &exclude, avoid_buggy)).collect(),
+            slots: slots.iter().map(|range| Slot::new(range, &exclude, &below_start, avoid_buggy)).collect(),
             reserved: reserved(&accepted.name, spec),
             draining: ranges(&accepted.name, "draining", &accepted.draining),
             draining_node_addresses,
+            below_start,
         }
     }
 
@@ -117,7 +121,18 @@ impl Pool {
     pub(crate) fn available(&self, family: Family) -> impl Iterator<Item = IpAddr> {
         let spans = self.slots.iter().filter(move |slot| slot.family == family).flat_map(|slot| slot.free.iter());
         let unused = spans.flat_map(|(first, last)| first..=last).filter_map(move |bits| family.address(bits));
-        unused.chain(self.retained.range((family, 0)..=(family, u64::MAX)).map(|(_, address)| *address))
+        unused.chain(self.retained_for_anyone(family))
+    }
+
+    /// The retained addresses that other Services than the last holder may get, oldest first.
+    fn retained_for_anyone(&self, family: Family) -> impl Iterator<Item = IpAddr> {
+        let retained = self.retained.range((family, 0)..=(family, u64::MAX)).map(|(_, address)| *address);
+        retained.filter(|address| !self.is_below_start(*address))
+    }
+
+    /// Whether `address` is in a CIDR with host bits, below the address that its author typed.
+    pub(crate) fn is_below_start(&self, address: IpAddr) -> bool {
+        self.below_start.iter().any(|range| range.contains(address))
     }
 
     /// The spans of that family that the pool offers, held or not, in the order of the ranges.
@@ -137,19 +152,27 @@ impl Pool {
         self.quota.is_some_and(|quota| used().saturating_add(more()).saturating_sub(less()) >= quota as usize)
     }
 
-    /// The counters that the pool knows. The allocator adds the assigned, draining and blocked addresses.
+    /// The counters that the pool knows. The allocator adds the assigned, draining and blocked addresses. An
+    /// address below the start of its CIDR is part of the total only while it is reserved or assigned.
     pub(crate) fn counters(&self) -> PoolCounters {
-        let retained = |family| self.retained.keys().filter(|(of, _)| *of == family).count();
+        let retained = |family| self.retained_for_anyone(family).count();
         let (retained_v4, retained_v6) = (retained(Family::V4), retained(Family::V6));
         PoolCounters {
             available_v4: self.count(Family::V4, retained_v4, |slot| &slot.free),
             available_v6: self.count(Family::V6, retained_v6, |slot| &slot.free),
-            total_v4: self.count(Family::V4, 0, |slot| &slot.offered),
-            total_v6: self.count(Family::V6, 0, |slot| &slot.offered),
-            resting: capped(self.retained.len() as u128),
+            total_v4: self.total(Family::V4),
+            total_v6: self.total(Family::V6),
+            resting: capped((retained_v4 + retained_v6) as u128),
             reserved: capped(self.reserved.keys().filter(|address| self.offers(**address)).count() as u128),
             ..PoolCounters::default()
         }
+    }
+
+    fn total(&self, family: Family) -> i64 {
+        let from_start = AddressRange::difference(&Vec::from_iter(self.offered(family)), &self.below_start);
+        let reserved = self.reserved.keys().filter(|address| Family::of(**address) == family);
+        let reserved = reserved.filter(|address| self.is_below_start(**address) && self.offers(**address)).count();
+        capped(from_start.iter().fold(reserved as u128, |sum, range| sum.saturating_add(range.size())))
     }
 
     fn count(&self, family: Family, beside: usize, of: impl Fn(&Slot) -> &IntervalSet) -> i64 {
@@ -186,7 +209,7 @@ fn capped(number: u128) -> i64 {
 }
 
 impl Slot {
-    fn new(range: &AddressRange, exclude: &[AddressRange], avoid_buggy: bool) -> Self {
+    fn new(range: &AddressRange, exclude: &[AddressRange], below_start: &[AddressRange], avoid_buggy: bool) -> Self {
         let extent = IntervalSet::of(bits(range.first()), bits(range.last()));
         let mut offered = extent.clone();
         for excluded in exclude.iter().filter_map(|excluded| range.intersection(excluded)) {
@@ -195,7 +218,11 @@ impl Slot {
         if avoid_buggy && range.family() == Family::V4 {
             leave_out_buggy(&mut offered, bits(range.first()), bits(range.last()));
         }
-        Self { family: range.family(), extent, free: offered.clone(), offered }
+        let mut free = offered.clone();
+        for below in below_start.iter().filter_map(|below| range.intersection(below)) {
+            free.remove(bits(below.first()), bits(below.last()));
+        }
+        Self { family: range.family(), extent, offered, free }
     }
 }
 

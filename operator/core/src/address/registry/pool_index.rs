@@ -160,6 +160,7 @@ impl PoolIndex {
                 pool.slots[slot].free.remove(bits(address), bits(address));
                 pool.retained.insert((Family::of(address), since), address);
             }
+            None if pool.is_below_start(address) => {}
             None => pool.slots[slot].free.insert(bits(address), bits(address)),
         }
     }

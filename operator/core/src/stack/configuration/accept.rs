@@ -164,6 +164,8 @@ fn without_draining(content: &Content) -> Content {
     let mut offered = Content { password_revision: 0, ..content.clone() };
     offered.pools.retain(|pool| !pool.spec.addresses.is_empty());
     offered.pools.iter_mut().for_each(AcceptedPool::clear_draining);
+    // Contents with the same digest must compare as equal, or an approval's ID would depend on host bits.
+    offered.pools.iter_mut().for_each(|pool| pool.below_start.clear());
     offered
 }
 

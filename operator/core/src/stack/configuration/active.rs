@@ -8,7 +8,8 @@ use crate::digest::digest_of;
 use crds::Configuration;
 use crds::configuration::Content;
 use crds::names::object;
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// The state of the ConfigMap.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,6 +32,7 @@ impl Stored {
             Ok(mut read) if written_digest(text).as_deref() == Some(&read.digest) => {
                 // 0.1.0 stored a CIDR as it was written.
                 read.content.pools.iter_mut().for_each(|pool| drop(remove_leading_zeros(&mut pool.spec)));
+                read_below_start(config_map, &mut read.content);
                 Self::Intact(Box::new(read))
             }
             Ok(read) => Self::Damaged(read.number),
@@ -62,12 +64,27 @@ pub fn digest(content: &Content) -> String {
     digest_of(&serde_json::to_value(content).unwrap_or_default())
 }
 
-/// The configuration for `content`: the present one if the content is unchanged, and otherwise one with a new number.
+/// The value of [`object::BELOW_START_KEY`], or `None` if no pool has a CIDR with host bits.
+pub(crate) fn write_below_start(content: &Content) -> Option<String> {
+    let pools = content.pools.iter().filter(|pool| !pool.below_start.is_empty());
+    let by_pool: BTreeMap<_, _> = pools.map(|pool| (&pool.name, &pool.below_start)).collect();
+    (!by_pool.is_empty()).then(|| json!(by_pool).to_string())
+}
+
+fn read_below_start(config_map: &Value, content: &mut Content) {
+    let text = config_map["data"][object::BELOW_START_KEY].as_str().unwrap_or_default();
+    let mut by_pool: BTreeMap<String, Vec<String>> = serde_json::from_str(text).unwrap_or_default();
+    for pool in &mut content.pools {
+        pool.below_start = by_pool.remove(&pool.name).unwrap_or_default();
+    }
+}
+
+/// The configuration for `content`. It keeps the present number if the digest is unchanged.
 #[must_use]
 pub fn next(present: Option<&Configuration>, least_number: u64, content: Content) -> Configuration {
     let digest = digest(&content);
     match present {
-        Some(present) if present.digest == digest => present.clone(),
+        Some(present) if present.digest == digest => Configuration { number: present.number, digest, content },
         Some(present) => Configuration { number: present.number.max(least_number) + 1, digest, content },
         None => Configuration { number: least_number + 1, digest, content },
     }

@@ -1,4 +1,4 @@
-# The CIDR keeps its meaning, and the pool's condition states the real range.
+# The pool has the whole network, and gives out addresses from the one that was typed.
 ---
 apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack

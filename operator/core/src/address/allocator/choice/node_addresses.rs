@@ -24,8 +24,10 @@ impl Chooser<'_> {
 
     /// The best node address of `pool` for this Service: the one that it held last, or else the first.
     pub(super) fn offer_node_address(&self, pool: &Pool, family: Family) -> Option<IpAddr> {
-        let fitting = self.hosts_if_allowed(pool, family).filter(|address| self.fits_node_address(*address));
-        fitting.min_by_key(|address| self.registry.addresses.ledger.of(&self.facts.key).all(|last| last != *address))
+        let is_retained = |address: IpAddr| self.registry.addresses.ledger.of(&self.facts.key).any(|it| it == address);
+        let hosts = self.hosts_if_allowed(pool, family);
+        let allowed = hosts.filter(|address| !pool.is_below_start(*address) || is_retained(*address));
+        allowed.filter(|address| self.fits_node_address(*address)).min_by_key(|address| !is_retained(*address))
     }
 
     /// The refusal for a Service that a protected port keeps from the node addresses of `pool`.

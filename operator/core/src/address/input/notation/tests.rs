@@ -58,8 +58,8 @@ fn only_cidrs_with_host_bits_get_a_note() {
     assert_eq!(
         notes,
         [
-            "192.0.2.200/28 has host bits and means 192.0.2.192-192.0.2.207",
-            "2001:db8::5/126 has host bits and means 2001:db8::4-2001:db8::7",
+            "192.0.2.200/28 has host bits and gives out 192.0.2.200-192.0.2.207",
+            "2001:db8::5/126 has host bits and excludes 2001:db8::4-2001:db8::7",
         ]
     );
 }

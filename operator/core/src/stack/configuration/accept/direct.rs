@@ -7,7 +7,7 @@
 use super::advertisements::covering;
 use super::pools::{self, Claim};
 use super::{AcceptInput, DirectResult, pool};
-use crate::address::input::notation::canonical;
+use crate::address::input::notation::{self, canonical};
 use crate::stack::error::{ErrorCollector, Scope, ValidationError};
 use crate::stack::input::manifests::{Direct, DirectObjects};
 use crds::condition::Reason;
@@ -46,10 +46,12 @@ fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectRes
         let object = format!("IPAddressPool {}", wanted.name);
         let mut errors = ErrorCollector::of(&object);
         let mut spec = &wanted.spec;
+        let mut below_start = notation::below_start(spec);
         let mut own = validate(&wanted.name, spec, &claims, &mut errors);
         // After an invalid edit, the last valid version stays active.
         if let Some(former) = active(wanted).filter(|_| !errors.found.is_empty()) {
             spec = &former.spec;
+            below_start.clone_from(&former.below_start);
             let mut again = ErrorCollector::of(&object);
             own = validate(&wanted.name, spec, &claims, &mut again);
             // An earlier release may have had fewer rules, so only an overlap with another pool rejects it.
@@ -66,6 +68,7 @@ fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectRes
                 origin: Origin::Direct,
                 labels: wanted.labels.clone(),
                 spec: canonical(spec),
+                below_start,
                 ..AcceptedPool::default()
             });
         }

@@ -98,6 +98,7 @@ fn add(present: &Content, name: &str, left: Vec<String>, content: &mut Content) 
         None => {
             let mut pool = former.cloned().unwrap_or_default();
             (pool.spec.addresses, pool.spec.exclude, pool.spec.reservations) = Default::default();
+            pool.below_start.clear();
             pool.clear_draining();
             content.pools.push(AcceptedPool { name: name.to_owned(), draining: left, ..pool });
         }

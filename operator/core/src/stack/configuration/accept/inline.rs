@@ -2,7 +2,7 @@
 
 use super::AcceptInput;
 use super::pools::{self, Claim};
-use crate::address::input::notation::canonical;
+use crate::address::input::notation::{below_start, canonical};
 use crate::stack::configuration::profile;
 use crate::stack::error::{ErrorCollector, one_of};
 use crate::stack::input::manifests::Direct;
@@ -168,7 +168,7 @@ pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
         pools: spec
             .pools
             .iter()
-            .map(|p| AcceptedPool { name: p.name.clone(), origin, spec: canonical(&p.spec), ..AcceptedPool::default() })
+            .map(|p| AcceptedPool { name: p.name.clone(), origin, spec: canonical(&p.spec), below_start: below_start(&p.spec), ..AcceptedPool::default() })
             .collect(),
         l2_advertisements: spec
             .l2_advertisements

@@ -192,5 +192,5 @@ fn a_pool_with_host_bits_is_ready_and_states_its_real_range() {
     let ready = &status(pool(&id, &object, &holdings), wall(0)).unwrap()["conditions"][0];
     assert_eq!(ready["status"], "True");
     let message = ready["message"].as_str().unwrap();
-    assert!(message.ends_with("; 192.0.2.200/28 has host bits and means 192.0.2.192-192.0.2.207"), "{message}");
+    assert!(message.ends_with("; 192.0.2.200/28 has host bits and gives out 192.0.2.200-192.0.2.207"), "{message}");
 }

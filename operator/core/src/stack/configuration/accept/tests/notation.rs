@@ -47,3 +47,34 @@ fn an_active_direct_pool_wins_an_overlap_however_it_was_typed() {
     let reasons: Vec<Reason> = world.accept().errors.iter().map(|error| error.reason).collect();
     assert_eq!(reasons, [Reason::PoolsOverlap]);
 }
+
+#[test]
+fn host_bits_are_stored_beside_the_configuration_and_change_no_digest() {
+    use crate::stack::configuration::active::{Stored, next, write_below_start};
+    use crds::names::object::{BELOW_START_KEY, CONFIGURATION_KEY};
+
+    let accepted = |inline: &str, direct: &str| {
+        let stack = World::stack(json!({"pools": [{"name": "a", "addresses": [inline]}]}));
+        stack.direct_pool("b", &[direct], 1).accept().content
+    };
+    let masked = next(None, 0, accepted("192.0.2.192/28", "2001:db8::/64"));
+    let typed = next(Some(&masked), 0, accepted("192.0.2.201/28", "2001:db8::100/64"));
+    assert_eq!((typed.number, &typed.digest), (masked.number, &masked.digest));
+    assert_eq!(without_holders(&typed.content), without_holders(&masked.content));
+    assert_eq!(typed.content.pools[0].below_start, ["192.0.2.192-192.0.2.200"]);
+    assert_eq!(typed.content.pools[1].below_start, ["2001:db8::/120"]);
+
+    let data = json!({CONFIGURATION_KEY: json!(typed).to_string(), BELOW_START_KEY: write_below_start(&typed.content)});
+    assert_eq!(Stored::read(Some(&json!({"data": data}))), Stored::Intact(Box::new(typed)));
+}
+
+#[test]
+fn pool_keeps_its_start_after_an_invalid_edit() {
+    let pools = |inline: &str, direct: &str| {
+        World::stack(json!({"pools": [{"name": "a", "addresses": [inline]}]})).direct_pool("b", &[direct], 1)
+    };
+    let mut world = pools("nonsense", "nonsense");
+    world.present = pools("192.0.2.200/28", "198.51.100.200/28").accept().content;
+    let below: Vec<_> = world.accept().content.pools.into_iter().flat_map(|pool| pool.below_start).collect();
+    assert_eq!(below, ["192.0.2.192/29", "198.51.100.192/29"]);
+}
