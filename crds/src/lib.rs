@@ -23,6 +23,7 @@ pub mod reachability;
 pub mod resolve;
 pub mod schema;
 pub mod selector;
+pub mod sharing;
 pub mod speaker;
 pub mod stack;
 pub mod stack_status;

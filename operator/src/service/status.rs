@@ -98,10 +98,11 @@ impl DesiredStatus {
             set: Vec::new(),
             removed: Vec::new(),
         };
-        // The condition starts again with a new address, because speakers rank the holders of an address by its time.
-        let gains_address = change.addresses.iter().flatten().any(|address| !observed.addresses.contains(address));
+        // The condition's time orders the holders of a shared address, so it starts again only if no address stays.
+        let is_new = |address: &IpAddr| !observed.addresses.contains(address);
+        let replaces_all = change.addresses.as_ref().is_some_and(|new| !new.is_empty() && new.iter().all(is_new));
         let is_restored = observed.addresses.is_empty();
-        let allocated = if gains_address && !is_restored { None } else { observed.allocated.as_ref() };
+        let allocated = if replaces_all && !is_restored { None } else { observed.allocated.as_ref() };
         change.condition(ConditionType::ServiceAllocated, &self.allocated, allocated, now);
         change.condition(ConditionType::ServiceAnnounced, &self.announced, observed.announced.as_ref(), now);
         change.condition(ConditionType::ServiceReachable, &self.reachable, observed.reachable.as_ref(), now);

@@ -116,7 +116,10 @@ impl<'a> Holding<'a> {
     /// partner thus cannot take the address from the others. `nodes` are those that could announce the address.
     pub(crate) fn pass_over_partners(&mut self, mut nodes: Vec<&NodeName>) {
         let mut partners = Vec::from_iter(self.local());
-        partners.sort_by_key(|service| service.held_since);
+        partners.sort_by_key(|service| {
+            let rank = service.ranks.iter().find(|(address, _)| *address == self.address);
+            (rank.map_or(0, |(_, rank)| *rank), service.held_since)
+        });
 
         for service in &partners {
             let endpoints = service.endpoints_for(self.address);

@@ -346,6 +346,7 @@ impl Service {
             endpoints_v6: None,
             allocation: 0,
             held_since: 0,
+            ranks: Box::default(),
             in_use: false,
             always_announce: false,
             has_source_ranges: false,

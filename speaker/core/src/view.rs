@@ -223,8 +223,10 @@ pub struct Service {
     /// Sequence number of the allocation that gave it its newest address; 0 if the address was in service before this
     /// speaker saw it.
     pub allocation: u32,
-    /// When it got its newest address, in seconds since 1970. This ranks the Services that share one.
+    /// Since when it has kept at least one address, in seconds since 1970. This orders the holders of equal rank.
     pub held_since: u32,
+    /// Its rank among the holders of each address on which it does not have the first. Only for a `Local` Service.
+    pub ranks: Box<[(IpAddr, u32)]>,
     /// Whether its status reports that a foreign host uses one of its addresses.
     pub in_use: bool,
     /// Whether it is announced even without endpoints: it asks for that, or a proxy on every node serves it.

@@ -82,6 +82,9 @@ struct SavedService {
     /// Only for a `Local` Service, and only since 0.8.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     held_since: Option<u32>,
+    /// Only since 0.9.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    ranks: Vec<(IpAddr, u32)>,
     nodes: Vec<String>,
     /// It has usable endpoints outside the cluster, and none within.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -311,6 +314,7 @@ fn saved_service(service: &Service, class: &str, label_keys: &[String]) -> Saved
         addresses: service.addresses.to_vec(),
         local: service.traffic_policy == TrafficPolicy::Local,
         held_since: (service.traffic_policy == TrafficPolicy::Local).then_some(service.held_since),
+        ranks: service.ranks.to_vec(),
         nodes: endpoints.nodes().iter().map(ToString::to_string).collect(),
         elsewhere: endpoints.nodes().is_empty() && endpoints.any_usable(),
         unready: !endpoints.is_empty() && !endpoints.any_usable(),
@@ -411,6 +415,7 @@ fn restored_service(saved: SavedService) -> Service {
         endpoints_v6: None,
         allocation: 0,
         held_since: saved.held_since.unwrap_or_default(),
+        ranks: saved.ranks.into(),
         in_use: saved.in_use,
         always_announce: saved.always_announce,
         has_source_ranges: saved.has_source_ranges,

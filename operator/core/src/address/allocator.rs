@@ -231,13 +231,15 @@ impl Allocator {
         // A burst of new Services has no claims and releases nothing, so it skips this step.
         let (ending, mut remaining) =
             if has_claims { claim::adopt_all(&mut self.registry, &self.settings, turns) } else { (Vec::new(), turns) };
-        self.evictions.run(&mut self.registry, now);
+        let mut displaced = self.evictions.run(&mut self.registry, now);
+        displaced.retain(|turn| !ending.contains(turn));
         let mut allocations = Vec::with_capacity(ending.len() + remaining.len());
         self.decide_in_order(ending, now, &mut allocations);
         // The addresses that were just released are available to the Services that follow.
         let helped = self.registry.schedule.queue.take();
-        if !helped.is_empty() {
+        if !helped.is_empty() || !displaced.is_empty() {
             remaining.extend(helped);
+            remaining.extend(displaced);
             remaining.sort_unstable();
             remaining.dedup();
         }

@@ -24,6 +24,7 @@ pub(super) mod overwrites;
 pub(super) mod pool;
 pub(super) mod pool_index;
 mod protected_ports;
+mod rank;
 pub(super) mod records;
 pub(super) mod schedule;
 pub(super) mod sharing;
@@ -123,6 +124,9 @@ impl Registry {
         let Some(holders) = self.addresses.holders.get_mut(&address) else { return };
         let Ok(at) = holders.binary_search(key) else { return };
         holders.remove(at);
+        if let Some(record) = self.records.get_mut(key) {
+            record.ranks.remove(&address);
+        }
         if holders.is_empty() {
             self.addresses.holders.remove(&address);
             self.addresses.retain_for(address, key, &mut self.schedule);

@@ -175,6 +175,7 @@ impl Cluster {
             self.exempt_replacements();
             let allocations = self.allocator.settle(time(self.wall));
             self.exempt_removed();
+            self.exempt_outranked(&allocations);
             if let Some(outcomes) = self.model.as_mut().map(|model| model.settle(self.wall)) {
                 self.check_allocations(&allocations, &outcomes);
             }

@@ -95,6 +95,7 @@ pub(crate) fn facts(name: Name, spec: &Spec, shown: &Shown) -> ServiceFacts {
             hostnames: false,
             writer: shown.by_us.then(|| OPERATOR_STATUS.to_owned()),
             allocated_message: shown.message.clone(),
+            allocated_at: None,
         },
     }
 }

@@ -10,6 +10,7 @@ mod lookup;
 
 use super::plain::{Address, Git, Grant, Name, Note, OUR_CLASS, Removal, Shown, Spec, UNKNOWN_POOL, family};
 pub(crate) use lookup::Place;
+use std::collections::BTreeMap;
 
 /// The time, in seconds, for which a commit may be only partly applied.
 const COMMIT_GRACE: i64 = 2;
@@ -32,6 +33,8 @@ pub(crate) struct Record {
     /// The previous addresses of a renumbered Service, with their expiry times.
     pub(crate) old: Vec<(Grant, i64)>,
     leaving: Vec<Address>,
+    /// Its rank among the holders of each address that it has ever got.
+    ranks: BTreeMap<Address, u32>,
     /// Its sharing terms have changed.
     edited: bool,
     /// The deadline for its sharing partners to make the same change.
@@ -48,8 +51,27 @@ impl Record {
 
     /// What its condition reports about each of those addresses.
     pub(crate) fn notes(&self) -> Vec<Note> {
-        let held = self.held.iter().map(|grant| Note { grant: grant.clone(), until: None });
-        held.chain(self.old.iter().map(|(grant, until)| Note { grant: grant.clone(), until: Some(*until) })).collect()
+        let note = |grant: &Grant, until| Note { grant: grant.clone(), until, rank: self.ranks[&grant.address] };
+        let held = self.held.iter().map(|grant| note(grant, None));
+        held.chain(self.old.iter().map(|(grant, until)| note(grant, Some(*until)))).collect()
+    }
+
+    /// The rank in its status, if that says that a pool granted the address.
+    fn shown_rank(&self, address: Address) -> Option<u32> {
+        let note = self.shown.notes.iter().find(|note| note.grant.address == address)?;
+        (self.shown.grants(address) && self.shown.addresses.contains(&address)).then_some(note.rank)
+    }
+
+    /// Whether `other` is in another namespace and got the address later.
+    fn outranks(&self, other: &Self, address: Address) -> bool {
+        let order = |record: &Self| (record.ranks[&address], record.spec.created, record.name);
+        self.name.0 != other.name.0 && order(self) < order(other)
+    }
+
+    fn give_up(&mut self, address: Address) {
+        self.held.retain(|grant| grant.address != address);
+        self.old.retain(|(grant, _)| grant.address != address);
+        self.leaving.push(address);
     }
 
     /// Whether it holds the address or has not finished releasing it.
@@ -127,6 +149,7 @@ impl Model {
                 held: Vec::new(),
                 old: Vec::new(),
                 leaving: Vec::new(),
+                ranks: BTreeMap::new(),
                 edited: true,
                 waits_until: None,
                 promised: Vec::new(),
@@ -180,8 +203,9 @@ impl Model {
         let names: Vec<Name> = self.records.iter().map(|record| record.name).collect();
         let was_edited = |name: &Name| self.record(*name).is_some_and(Record::was_edited_unseen);
         let (edited, unedited): (Vec<Name>, Vec<Name>) = names.iter().partition(|name| was_edited(name));
-        let lost: Vec<Name> = unedited.into_iter().chain(edited).filter(|name| self.claim(*name)).collect();
-        let evicted: Vec<Name> = names.iter().rev().copied().filter(|name| self.evict(*name, now)).collect();
+        let outranked = self.outranked_claims();
+        let lost: Vec<Name> = unedited.into_iter().chain(edited).filter(|name| self.claim(*name, &outranked)).collect();
+        let evicted: Vec<Name> = names.iter().rev().flat_map(|name| self.evict(*name, now)).collect();
         let mut outcomes = Vec::new();
         // Services that lbstack no longer serves go first, so that their addresses are free for the oldest waiting one.
         let (served, left): (Vec<Name>, Vec<Name>) =
@@ -206,8 +230,39 @@ impl Model {
         outcomes
     }
 
+    /// The claims on a granted address that conflict with that of an earlier holder in another namespace.
+    fn outranked_claims(&self) -> Vec<(Name, Address)> {
+        let mut claims = Vec::new();
+        for record in self.records.iter().filter(|record| record.all().is_empty() && self.is_ours(&record.spec)) {
+            let addresses = record.shown.addresses.iter().copied();
+            claims.extend(addresses.filter_map(|address| Some((record.shown_rank(address)?, record, address))));
+        }
+        // The records are sorted by age, and this sort is stable.
+        claims.sort_by_key(|(rank, ..)| *rank);
+        let (mut kept, mut lost) = (Vec::<(&Record, Address)>::new(), Vec::new());
+        for (_, record, address) in claims {
+            let mut earlier = kept.iter().filter(|(other, at)| *at == address && other.name.0 != record.name.0);
+            if earlier.any(|(other, _)| !other.spec.may_share(&record.spec)) {
+                lost.push((record.name, address));
+            } else {
+                kept.push((record, address));
+            }
+        }
+        lost
+    }
+
+    /// The rank of a Service that gets `address` now.
+    fn next_rank(&self, record: &Record, address: Address, keeps_another: bool) -> u32 {
+        if record.has(address) {
+            return record.ranks[&address];
+        }
+        let holders = || self.records.iter().filter(|other| other.has(address));
+        let step = keeps_another || holders().any(|other| other.name.0 != record.name.0);
+        holders().map(|other| other.ranks[&address] + u32::from(step)).max().unwrap_or(1)
+    }
+
     /// A Service that holds nothing claims the addresses in its status. Returns whether it lost one to another holder.
-    fn claim(&mut self, name: Name) -> bool {
+    fn claim(&mut self, name: Name, outranked: &[(Name, Address)]) -> bool {
         let Some(record) = self.record(name) else { return false };
         if !record.all().is_empty()
             || !self.is_ours(&record.spec)
@@ -224,7 +279,7 @@ impl Model {
             if until.is_none() && second {
                 continue;
             }
-            if self.clashing(record, address) {
+            if outranked.contains(&(name, address)) || self.clashing(record, address) {
                 lost = true;
             } else if !(self.git.removal == Removal::Release && matches!(self.place(address), Place::Nowhere)) {
                 let reported = note.and_then(|note| note.grant.pool);
@@ -235,19 +290,21 @@ impl Model {
                 }
             }
         }
-        for grant in held.iter().chain(old.iter().map(|(grant, _)| grant)) {
-            self.retained.retain(|entry| entry.address != grant.address);
-        }
+        let claimed = held.iter().chain(old.iter().map(|(grant, _)| grant)).map(|grant| grant.address);
+        let rank = |address| record.shown_rank(address).unwrap_or_else(|| self.next_rank(record, address, false));
+        let ranks: BTreeMap<Address, u32> = claimed.map(|address| (address, rank(address))).collect();
+        self.retained.retain(|entry| !ranks.contains_key(&entry.address));
         if let Some(record) = self.record_mut(name) {
+            record.ranks = ranks;
             (record.held, record.old) = (held, old);
         }
         lost
     }
 
     /// Evicts an edited Service from addresses that it may no longer share: immediately on a port conflict, otherwise
-    /// after 2 s. Returns whether it lost an address.
-    fn evict(&mut self, name: Name, now: i64) -> bool {
-        let Some(record) = self.record(name).filter(|record| record.edited) else { return false };
+    /// after 2 s. Later partners in other namespaces go instead of it. Returns the Services that lost an address.
+    fn evict(&mut self, name: Name, now: i64) -> Vec<Name> {
+        let Some(record) = self.record(name).filter(|record| record.edited) else { return Vec::new() };
         let others: Vec<&Record> = self.records.iter().filter(|other| other.name != name).collect();
         let deadline = record.waits_until.unwrap_or(now + COMMIT_GRACE);
         let (mut out, mut waits_until) = (Vec::new(), None);
@@ -258,19 +315,24 @@ impl Model {
             let is_younger = |other: &&&&Record| (other.spec.created, other.name) > (record.spec.created, name);
             let younger = clashing.iter().filter(is_younger).filter_map(|other| other.waits_until);
             let until = younger.fold(deadline, i64::max);
-            if clashing.iter().any(|other| now >= until || record.spec.shares_port_with(&other.spec)) {
-                out.push(address);
-            } else if !clashing.is_empty() {
+            let due: Vec<_> =
+                clashing.iter().filter(|other| now >= until || record.spec.shares_port_with(&other.spec)).collect();
+            if due.iter().any(|other| !record.outranks(other, address)) {
+                out.push((name, address));
+                continue;
+            }
+            out.extend(due.iter().map(|other| (other.name, address)));
+            if clashing.len() > due.len() {
                 waits_until = waits_until.max(Some(until));
             }
         }
         if let Some(record) = self.record_mut(name) {
             (record.edited, record.waits_until) = (waits_until.is_some(), waits_until);
-            record.held.retain(|grant| !out.contains(&grant.address));
-            record.old.retain(|(grant, _)| !out.contains(&grant.address));
-            record.leaving.extend(&out);
         }
-        !out.is_empty()
+        for (loser, address) in &out {
+            self.record_mut(*loser).into_iter().for_each(|record| record.give_up(*address));
+        }
+        out.into_iter().map(|(loser, _)| loser).collect()
     }
 
     fn conclude(&mut self, name: Name, now: i64) -> Outcome {
@@ -311,7 +373,7 @@ impl Model {
     /// A terminating Service keeps the addresses in its status, even one that another Service has just released. It
     /// releases those that were never written.
     fn keep_while_terminating(&mut self, name: Name) -> Outcome {
-        self.claim(name);
+        self.claim(name, &[]);
         if let Some(record) = self.record_mut(name) {
             let shown = record.shown.addresses.clone();
             record.leaving.extend(record.in_status().iter().filter(|address| !shown.contains(address)));
@@ -393,8 +455,13 @@ impl Model {
                 }
             }
         }
+        let gained = new.iter().filter(|address| !record.in_status().contains(address)).count();
+        let keeps_another = wanted.len() + old.len() > gained;
+        let ranks: Vec<_> =
+            new.iter().map(|address| (*address, self.next_rank(record, *address, keeps_another))).collect();
         self.retained.retain(|entry| !new.contains(&entry.address));
         if let Some(record) = self.record_mut(name) {
+            record.ranks.extend(ranks);
             (record.held, record.old, record.leaving) = (wanted, old, leaving);
         }
         is_unchanged

@@ -213,6 +213,8 @@ pub(crate) struct Note {
     pub(crate) grant: Grant,
     /// The expiry time of a renumbered address.
     pub(crate) until: Option<i64>,
+    /// The Service's rank among the holders.
+    pub(crate) rank: u32,
 }
 
 /// The status of a Service.

@@ -152,3 +152,13 @@ fn condition_allocated_has_the_time_at_which_the_addresses_were_replaced() {
     let moved = DesiredStatus::of(&keep("192.0.2.2"), None, &observed).change(&observed, time(200)).unwrap();
     assert_eq!(after(&moved, &observed).allocated.unwrap().last_transition_time.0, time(200));
 }
+
+#[test]
+fn condition_allocated_keeps_its_time_when_the_service_gains_a_second_address() {
+    let observed = after(&change(&keep("192.0.2.1"), None, &empty()).unwrap(), &empty());
+    let Allocation::Keep(mut grant) = keep("192.0.2.1") else { panic!("not kept") };
+    grant.held.push(Held { address: ip("2001:db8::1"), pool: Some("a".into()) });
+    let grown = DesiredStatus::of(&Allocation::Keep(grant), None, &observed).change(&observed, time(200)).unwrap();
+    let status = after(&grown, &observed);
+    assert_eq!((status.addresses.len(), status.allocated.unwrap().last_transition_time.0), (2, time(100)));
+}

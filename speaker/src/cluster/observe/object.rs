@@ -10,6 +10,7 @@ use crds::avoidance::Exemption;
 use crds::condition::ConditionType;
 use crds::names::{annotation, label};
 use crds::reachability::ReachableReason;
+use crds::sharing::{FIRST_RANK, rank_in};
 use crds::speaker::{AddressFamily, BGPStatus, SessionState, SessionStatus};
 use crds::stack::DrainOn;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
@@ -46,6 +47,7 @@ pub(crate) struct ServiceFacts {
     pub(crate) traffic_policy: TrafficPolicy,
     pub(crate) class: Option<String>,
     pub(crate) held_since: u32,
+    pub(crate) ranks: Box<[(IpAddr, u32)]>,
     /// Its condition reports that a foreign host uses one of its addresses.
     pub(crate) in_use: bool,
     /// It is announced even without endpoints.
@@ -83,6 +85,7 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
     let ports = spec.ports.iter().flatten().filter(|_| exemption.is_none());
     (!addresses.is_empty()).then(|| ServiceFacts {
         labels: asked_for.map(|(key, value)| (key.as_str(), value.as_str())).collect(),
+        ranks: if is_local { ranks(object, &addresses) } else { Box::default() },
         addresses,
         traffic_policy: if is_local { TrafficPolicy::Local } else { TrafficPolicy::Cluster },
         class: object.spec.load_balancer_class.clone(),
@@ -101,7 +104,16 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
     })
 }
 
-/// The time of the condition `Allocated`, which the operator renews when a Service gets a new address.
+/// The ranks that the condition `Allocated` states.
+fn ranks(object: &ServiceObject, addresses: &[IpAddr]) -> Box<[(IpAddr, u32)]> {
+    let mut conditions = object.status.conditions.iter();
+    let allocated = conditions.find(|condition| condition.type_ == ConditionType::ServiceAllocated.as_str());
+    let message = allocated.map_or("", |condition| &condition.message);
+    let ranks = addresses.iter().map(|address| (*address, rank_in(message, *address)));
+    ranks.filter(|(_, rank)| *rank > FIRST_RANK).collect()
+}
+
+/// The time of the condition `Allocated`, which the operator renews when it replaces all addresses of a Service.
 fn held_since(object: &ServiceObject) -> Option<u32> {
     let mut conditions = object.status.conditions.iter();
     let allocated = conditions.find(|condition| condition.type_ == ConditionType::ServiceAllocated.as_str())?;

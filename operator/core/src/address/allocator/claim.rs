@@ -2,7 +2,7 @@
 //!
 //! A claim never takes an address from its holder, and the pool's current restrictions do not apply to it. If two
 //! Services claim an address that they may not share, the older one keeps it, unless only the older one was edited
-//! while no operator was leading.
+//! while no operator was leading. If lbstack gave it to both and their namespaces differ, the earlier holder keeps it.
 //!
 //! An address outside the pools is a claim only if lbstack wrote it. Otherwise it is left alone, even while the same
 //! address is draining for another Service. Node addresses that another controller wrote, as the ServiceLB of k3s does,
@@ -17,14 +17,20 @@ use crate::address::registry::pool_index::{Place, PoolIndex};
 use crate::address::registry::records::Record;
 use crate::address::status::allocation::{Retiring, assigned, granted_pool, granted_terms, granted_until};
 use crate::address::{Blocker, Family, Held, ServiceKey, Yielded};
+use crds::sharing::rank_in;
 use crds::stack::OnRemoval;
 use k8s_openapi::jiff::Timestamp;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
+
+/// The claims that lose to an earlier holder in another namespace.
+type Outranked = BTreeMap<(ServiceKey, IpAddr), Yielded>;
 
 /// Adopts the unheld addresses in the statuses of these Services. Returns the holders that are no longer served,
 /// and all other Services.
 pub(super) fn adopt_all(registry: &mut Registry, settings: &Settings, turns: Vec<Turn>) -> (Vec<Turn>, Vec<Turn>) {
     let (mut ending, mut remaining, mut edited) = (Vec::new(), Vec::with_capacity(turns.len()), Vec::new());
+    let outranked = outranked(registry, settings, &turns);
     for turn in turns {
         // A recreated Service has a new turn.
         if registry.records.get(&turn.1).is_none_or(|record| record.facts.created != turn.0) {
@@ -34,18 +40,63 @@ pub(super) fn adopt_all(registry: &mut Registry, settings: &Settings, turns: Vec
         if !registry.sharing.is_unused() && has_other_terms(registry, &turn.1) {
             edited.push(turn.1.clone());
         } else {
-            claim(registry, settings, &turn.1);
+            claim_unless(registry, settings, &turn.1, &outranked);
         }
         let ends = |record: &Record| !record.holds_nothing() && !settings.serves(&record.facts);
         let turns = if registry.records.get(&turn.1).is_some_and(ends) { &mut ending } else { &mut remaining };
         turns.push(turn);
     }
-    edited.into_iter().for_each(|key| claim(registry, settings, &key));
+    edited.into_iter().for_each(|key| claim_unless(registry, settings, &key, &outranked));
     (ending, remaining)
+}
+
+/// Compares the claims of these Services on the addresses that lbstack gave them. This precedes all claims, because a
+/// Service can be the first holder of one address and the last of another.
+fn outranked(registry: &Registry, settings: &Settings, turns: &[Turn]) -> Outranked {
+    let mut claims = BTreeMap::<IpAddr, Vec<_>>::new();
+    for (created, key) in turns {
+        let Some(record) = registry.records.get(key) else { continue };
+        if record.facts.created != *created || !record.holds_nothing() || !settings.serves(&record.facts) {
+            continue;
+        }
+        for address in &record.facts.status.addresses {
+            if let Some(rank) = stored_rank(record, *address) {
+                claims.entry(*address).or_default().push((record.seniority(rank), key));
+            }
+        }
+    }
+
+    let mut outranked = Outranked::new();
+    for (address, mut claimants) in claims {
+        claimants.sort_unstable();
+        let mut earlier = Vec::new();
+        for (_, key) in claimants {
+            let of_others = earlier.iter().filter(|other: &&&ServiceKey| other.namespace() != key.namespace());
+            let mut clashes =
+                of_others.filter_map(|other| Some((*other, registry.may_share(key, other, address).err()?)));
+            match clashes.next() {
+                Some((to, clash)) => {
+                    _ = outranked.insert((key.clone(), address), Yielded::to_earlier(address, to, clash))
+                }
+                None => earlier.push(key),
+            }
+        }
+    }
+    outranked
+}
+
+/// The rank in a Service's condition, if that names `address`.
+fn stored_rank(record: &Record, address: IpAddr) -> Option<u32> {
+    let message = record.facts.status.allocated_message.as_deref()?;
+    is_named(record, address).then(|| rank_in(message, address))
 }
 
 /// Adopts the addresses in a Service's status, if it holds none yet and they are available to it.
 pub(super) fn claim(registry: &mut Registry, settings: &Settings, key: &ServiceKey) {
+    claim_unless(registry, settings, key, &Outranked::new());
+}
+
+fn claim_unless(registry: &mut Registry, settings: &Settings, key: &ServiceKey, outranked: &Outranked) {
     let (Some(pool_index), Some(record)) = (&registry.addresses.pool_index, registry.records.get(key)) else { return };
     let fresh = record.holds_nothing() && !record.facts.status.addresses.is_empty();
     if !fresh || !settings.serves(&record.facts) || is_foreign(record, pool_index) {
@@ -60,7 +111,8 @@ pub(super) fn claim(registry: &mut Registry, settings: &Settings, key: &ServiceK
         if is_repeated || (claimed.has_family_of(*address) && !keeps_further(record, pool_index, *address)) {
             continue;
         }
-        match older_holder(registry, key, *address) {
+        let lost = outranked.get(&(key.clone(), *address)).cloned();
+        match lost.or_else(|| older_holder(registry, key, *address)) {
             Some(older_holder) => claimed.lost = Some(older_holder),
             None if settings.on_removal == OnRemoval::Release && pool_index.locate(*address).pool().is_none() => {}
             None => claimed.add(held(record, pool_index, *address), retires(record, *address)),
@@ -99,7 +151,14 @@ fn adopt(registry: &mut Registry, key: &ServiceKey, claimed: Claimed) {
         record.retiring = claimed.retiring;
         record.yielded = claimed.lost;
     }
-    addresses.into_iter().for_each(|address| registry.assign(key, address));
+    for address in addresses {
+        let Some(record) = registry.records.get_mut(key) else { return };
+        match stored_rank(record, address) {
+            Some(rank) => record.set_rank(address, rank),
+            None => registry.rank_last(key, address, false),
+        }
+        registry.assign(key, address);
+    }
 }
 
 /// Finds a holder of `address` that `key` may not share it with.

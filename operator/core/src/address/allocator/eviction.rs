@@ -1,4 +1,7 @@
-//! Moves an edited Service off the addresses that it may no longer share.
+//! Separates the Services that may no longer share an address after an edit.
+//!
+//! Within a namespace, the edited Service moves. Between namespaces, the Service that got the address later moves, so
+//! that no tenant can take an address by joining it with a port that its holder will need.
 
 use crate::address::input::facts::Turn;
 use crate::address::registry::Registry;
@@ -37,11 +40,14 @@ impl Evictions {
         !self.edited.is_empty() && self.edited.contains_key(&facts.turn())
     }
 
-    /// Carries out the evictions that are due. If several partners were edited at once, the youngest moves.
-    pub(super) fn run(&mut self, registry: &mut Registry, now: Timestamp) {
+    /// Carries out the evictions that are due. If several partners were edited at once, the youngest moves. Returns
+    /// the partners that lost an address to an edited Service, which need a new decision.
+    pub(super) fn run(&mut self, registry: &mut Registry, now: Timestamp) -> Vec<Turn> {
+        let mut displaced = Vec::new();
         for (turn, waits_until) in mem::take(&mut self.edited).into_iter().rev() {
-            self.evict(registry, turn, waits_until, now);
+            displaced.extend(self.evict(registry, turn, waits_until, now));
         }
+        displaced
     }
 
     /// On a node's address, the ports are the sharing terms: new ones may evict the Service, or make room for another.
@@ -59,18 +65,25 @@ impl Evictions {
         of_nodes.into_iter().for_each(|address| registry.addresses.offer(address, &mut registry.schedule));
     }
 
-    /// Removes an edited Service from the addresses that it may no longer share.
+    /// Removes an edited Service from the addresses that it may no longer share, or else the partners that it outranks.
+    /// Returns those partners.
     ///
     /// A port conflict evicts it at once, because one Service would receive the other's traffic. Other conflicts wait
     /// for [`COMMIT_APPLY_TIME`], because the same commit may edit the partners too. An older Service also waits for a
     /// younger partner's deadline, so that the younger one moves. `waits_until` is the deadline from an earlier call.
-    fn evict(&mut self, registry: &mut Registry, turn: Turn, waits_until: Option<Timestamp>, now: Timestamp) {
+    fn evict(
+        &mut self,
+        registry: &mut Registry,
+        turn: Turn,
+        waits_until: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Vec<Turn> {
         let key = &turn.1;
         let deadline = waits_until.unwrap_or_else(|| now.checked_add(COMMIT_APPLY_TIME).unwrap_or(now));
-        let Some(record) = registry.records.get(key) else { return };
+        let Some(record) = registry.records.get(key) else { return Vec::new() };
         let assigned: Vec<IpAddr> = record.assigned().collect();
         let ports = record.facts.ports.clone();
-        let mut waits = None;
+        let (mut waits, mut displaced) = (None, Vec::new());
         for address in assigned {
             let holders = registry.addresses.holders_of(address);
             // A holder that is releasing the address causes no conflict.
@@ -79,19 +92,22 @@ impl Evictions {
             let clashes: Vec<_> = registry.clashes(key, address, &remaining).collect();
             let younger = clashes.iter().filter_map(|(partner, _)| self.younger_waits_until(registry, partner, &turn));
             let until = younger.fold(deadline, Timestamp::max);
-            let lasts = clashes.iter().find(|(partner, _)| {
+            let (due, pending): (Vec<_>, Vec<_>) = clashes.into_iter().partition(|(partner, _)| {
                 let others = registry.records.get(partner).map(|record| &record.facts.ports);
                 now >= until || others.is_some_and(|others| !ports.is_disjoint(others))
             });
-            let Some((partner, clash)) = lasts else {
-                waits = waits.max((!clashes.is_empty()).then_some(until));
+            if let Some((partner, clash)) = due.iter().find(|(partner, _)| !registry.outranks(key, partner, address)) {
+                give_up(registry, key, Yielded { address, to: (*partner).clone(), why: clash.to_string() });
                 continue;
-            };
-            let yielded = Yielded { address, to: (*partner).clone(), why: clash.to_string() };
-            if let Some(record) = registry.records.get_mut(key) {
-                record.yielded = Some(yielded);
             }
-            registry.release(key, &[address]);
+
+            for (partner, clash) in due {
+                give_up(registry, partner, Yielded::to_earlier(address, key, clash));
+                displaced.extend(registry.records.get(partner).map(|record| record.facts.turn()));
+            }
+            if !pending.is_empty() {
+                waits = waits.max(Some(until));
+            }
         }
         if let Some(until) = waits {
             registry.schedule.add_deadline(until, key);
@@ -100,11 +116,19 @@ impl Evictions {
             // The conflict is over, so the status can now store the new sharing terms.
             registry.schedule.add(turn);
         }
+        displaced
     }
 
     /// The eviction deadline of `partner`, if it is younger than the Service of `turn`.
     fn younger_waits_until(&self, registry: &Registry, partner: &ServiceKey, turn: &Turn) -> Option<Timestamp> {
         let partner = registry.records.get(partner)?.facts.turn();
         if partner > *turn { *self.edited.get(&partner)? } else { None }
+    }
+}
+
+fn give_up(registry: &mut Registry, key: &ServiceKey, yielded: Yielded) {
+    registry.release(key, &[yielded.address]);
+    if let Some(record) = registry.records.get_mut(key) {
+        record.yielded = Some(yielded);
     }
 }

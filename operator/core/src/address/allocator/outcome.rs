@@ -304,7 +304,12 @@ impl Decider<'_> {
         self.retire(key, old, now);
         self.registry.leave(key, &released);
         // A retiring address was never unassigned.
-        new.iter().filter(|address| !back.contains(address)).for_each(|address| self.registry.assign(key, *address));
+        let gained: Vec<IpAddr> = new.iter().copied().filter(|address| !back.contains(address)).collect();
+        let keeps_another = self.registry.records.get(key).is_some_and(|it| it.assigned().count() > gained.len());
+        for address in gained {
+            self.registry.rank_last(key, address, keeps_another);
+            self.registry.assign(key, address);
+        }
         Change { released, is_new: !new.is_empty(), yielded }
     }
 

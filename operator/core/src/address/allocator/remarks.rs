@@ -16,6 +16,7 @@ pub(super) fn grant(registry: &Registry, settings: &Settings, record: &Record, h
         disagreements: request::disagreements(&record.facts.annotations),
         ignored: ignored(registry, record),
         risks: record.assigned().flat_map(|address| registry.risks(record, address)).collect(),
+        ranks: record.assigned().filter_map(|address| Some((address, *record.ranks.get(&address)?))).collect(),
         terms: None,
     };
     let mut grant = Grant { retiring: record.retiring.clone(), notes, ..Grant::default() };

@@ -16,6 +16,7 @@ mod node_addresses;
 mod nodes;
 mod other_products;
 mod quota;
+mod ranks;
 mod refusals;
 mod renumber;
 mod renumber_over;

@@ -91,6 +91,8 @@ pub struct StatusFacts {
     pub writer: Option<String>,
     /// The message of our condition `lbstack.dev/Allocated`.
     pub allocated_message: Option<String>,
+    /// Since when that condition is true, as a Unix timestamp.
+    pub allocated_at: Option<i64>,
 }
 
 impl StatusFacts {

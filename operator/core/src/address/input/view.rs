@@ -204,6 +204,7 @@ impl ServiceView {
             hostnames: ingress.iter().any(|entry| address(entry).is_none()),
             writer: writer(self.metadata.managed_fields.as_deref().unwrap_or_default()),
             allocated_message: allocated.map(|condition| condition.message.clone()),
+            allocated_at: allocated.filter(|it| it.status == "True").map(|it| it.last_transition_time.0.as_second()),
         }
     }
 }

@@ -20,6 +20,8 @@ pub(crate) struct Record {
     pub(crate) retiring: Vec<Retiring>,
     /// Released addresses that have not yet been observed to be gone from the status.
     pub(crate) leaving: Vec<IpAddr>,
+    /// Its rank among the holders of each address, unless that is the first.
+    pub(crate) ranks: BTreeMap<IpAddr, u32>,
     /// An address that it gave up to another Service, until that is reported.
     pub(crate) yielded: Option<Yielded>,
     /// The specific addresses that it requests, whether or not it holds them.

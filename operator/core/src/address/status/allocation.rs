@@ -4,14 +4,16 @@
 //! Messages contain no counts or changing times, so an unchanged decision causes no status write.
 //!
 //! The condition's message is also stored state. After a restart, the allocator reads back the pool of each address,
-//! the expiry of a renumbered Service's old address, the digest of the sharing terms, and which node has or had an
-//! address. Every release must be able to read the format of earlier ones.
+//! the expiry of a renumbered Service's old address, the digest of the sharing terms, the rank on a shared address, and
+//! which node has or had an address. Every release must be able to read the format of earlier ones.
 
 use crate::address::ServiceKey;
 use crate::address::input::request::Refusal;
 use crds::announcement::AnnouncementReason;
 use crds::condition::{AllocatedReason, WaitingReason};
+use crds::sharing::rank_sentence;
 use k8s_openapi::jiff::Timestamp;
+use std::fmt::Display;
 use std::net::IpAddr;
 
 /// An address that a Service holds.
@@ -46,6 +48,14 @@ pub struct Yielded {
     pub to: ServiceKey,
     /// The explanation, as a clause that follows "because".
     pub why: String,
+}
+
+impl Yielded {
+    /// The address goes to an earlier holder in another namespace.
+    pub(crate) fn to_earlier(address: IpAddr, to: &ServiceKey, clash: impl Display) -> Self {
+        let why = format!("that Service is in another namespace and held it first, and {clash}");
+        Self { address, to: to.clone(), why }
+    }
 }
 
 /// A problem with an address that a Service keeps.
@@ -99,6 +109,8 @@ pub struct Notes {
     pub ignored: Vec<String>,
     /// What is wrong with the addresses that it keeps.
     pub risks: Vec<Risk>,
+    /// Its rank on each address that it joined behind other holders.
+    pub ranks: Vec<(IpAddr, u32)>,
     /// The digest of the Service's sharing terms, or `None` if it does not allow sharing.
     pub terms: Option<String>,
 }
@@ -199,7 +211,8 @@ impl Allocation {
     /// The findings about the Service. They are empty unless it gets a condition.
     #[must_use]
     pub fn notes(&self) -> &Notes {
-        static NONE: Notes = Notes { disagreements: Vec::new(), ignored: Vec::new(), risks: Vec::new(), terms: None };
+        static NONE: Notes =
+            Notes { disagreements: Vec::new(), ignored: Vec::new(), risks: Vec::new(), ranks: Vec::new(), terms: None };
         match self {
             Self::Keep(grant) | Self::Assign(Assignment { grant, .. }) => &grant.notes,
             Self::Waiting(waiting) => &waiting.notes,
@@ -264,7 +277,8 @@ fn with(mut message: String, remarks: impl IntoIterator<Item = impl AsRef<str>>)
 /// Precedes the digest of the sharing terms, at the end of a message. Stored format.
 const TERMS: &str = "; sharing terms ";
 
-fn with_notes(message: String, Notes { disagreements, ignored, risks, terms }: &Notes) -> String {
+fn with_notes(message: String, Notes { disagreements, ignored, risks, ranks, terms }: &Notes) -> String {
+    let message = with(message, ranks.iter().map(|(address, rank)| rank_sentence(*address, *rank)));
     let message = with(with(message, risks.iter().map(Risk::sentence)), disagreements.iter().chain(ignored));
     match terms {
         Some(terms) => message + TERMS + terms,

@@ -252,6 +252,25 @@ impl Cluster {
         }
     }
 
+    /// Exempts the Services that yield an address to a conflicting partner in another namespace. The model checks which of
+    /// the two was the later one.
+    pub(super) fn exempt_outranked(&mut self, allocations: &[(ServiceKey, Allocation)]) {
+        for (key, allocation) in allocations {
+            let yielded = match allocation {
+                Allocation::Assign(assignment) => &assignment.yielded,
+                Allocation::Waiting(waiting) => &waiting.yielded,
+                Allocation::LeaveAlone | Allocation::Disown | Allocation::Keep(_) | Allocation::Release(_) => continue,
+            };
+            let Some(yielded) = yielded.as_ref().filter(|it| it.to.namespace() != key.namespace()) else { continue };
+            let name = self.name(key);
+            let partner = self.known.iter().find(|(other, _)| super::key(**other) == yielded.to);
+            if partner.is_some_and(|(_, partner)| !partner.seen.spec.may_share(&self.known[&name].seen.spec)) {
+                let exemption = self.exemptions.entry(name).or_default();
+                (exemption.requested, exemption.may_be_evicted) = (true, true);
+            }
+        }
+    }
+
     /// A new operator may not know which of two Services that claim one address was edited. The older one keeps it.
     pub(super) fn exempt_conflicts(&mut self) {
         let all: Vec<Name> = self.objects.keys().copied().collect();

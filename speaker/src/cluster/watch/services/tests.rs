@@ -174,6 +174,7 @@ fn facts(address: &str) -> Option<ServiceFacts> {
         traffic_policy: TrafficPolicy::Cluster,
         class: None,
         held_since: 0,
+        ranks: Box::default(),
         spec_digest: 0,
         in_use: false,
         always_announce: false,

@@ -168,7 +168,13 @@ pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
         pools: spec
             .pools
             .iter()
-            .map(|p| AcceptedPool { name: p.name.clone(), origin, spec: canonical(&p.spec), below_start: below_start(&p.spec), ..AcceptedPool::default() })
+            .map(|p| AcceptedPool {
+                name: p.name.clone(),
+                origin,
+                spec: canonical(&p.spec),
+                below_start: below_start(&p.spec),
+                ..AcceptedPool::default()
+            })
             .collect(),
         l2_advertisements: spec
             .l2_advertisements

@@ -43,6 +43,19 @@ fn address_stays_with_its_first_holder_if_a_local_partner_has_no_common_node() {
 }
 
 #[test]
+fn partner_that_joins_with_its_second_address_ranks_behind_a_younger_first_holder() {
+    let mut facts = Facts::new(&["a", "b", "c"]);
+    facts.services = vec![
+        service("web/first", &[ADDRESS], TrafficPolicy::Local, &["a"]),
+        service("web/joiner", &[ADDRESS], TrafficPolicy::Local, &["c"]),
+    ];
+    facts.services[0].held_since = 1;
+    facts.services[0].ranks = [(ip("2001:db8::1"), 3)].into();
+    facts.services[1].ranks = [(ip(ADDRESS), 2)].into();
+    assert_eq!(facts.owner().as_deref(), Some("a"));
+}
+
+#[test]
 fn local_partner_whose_only_node_cannot_announce_costs_the_other_nothing() {
     let faults: [fn(&mut Facts); 3] = [
         |facts| facts.record("b").own_pods = Some(OwnPods::Failing),
