@@ -47,11 +47,13 @@ impl AnnouncementTracker {
         };
     }
 
-    /// Combines the reports of the live speakers.
-    pub(super) fn refresh(&mut self, allocator: &Allocator) {
+    /// Combines the reports of the live speakers, and passes them to the allocator.
+    pub(super) fn refresh(&mut self, allocator: &mut Allocator) {
         let speakers = self.statuses.iter().map(|(node, status)| (node.as_str(), &**status));
         let latest = Announcements::of_cluster(speakers, |node| self.serving.contains(node), &self.pools);
-        match (latest.changed_since(&self.current), &mut self.pending) {
+        let changed = latest.changed_since(&self.current);
+        allocator.handle_reports(&latest, changed.as_deref());
+        match (changed, &mut self.pending) {
             (Some(changed), Some(pending)) => {
                 pending.extend(changed.into_iter().flat_map(|range| allocator.holders_in(range)).cloned());
             }

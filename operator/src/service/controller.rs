@@ -272,7 +272,7 @@ impl Controller {
         }
         if self.announcements.scan_at.take_due(now) {
             if self.sync.has_speakers() {
-                self.announcements.refresh(&self.allocator);
+                self.announcements.refresh(&mut self.allocator);
                 self.schedule_holdings();
                 self.announcements.scan(&mut self.records, &mut self.due, is_burst, now);
             }
@@ -308,7 +308,7 @@ impl Controller {
             tracing::info!(services = self.records.len(), "initial sync complete; allocating addresses");
             self.allocator.suppose_subnets();
             // Without the announcements, the first snapshot would show a working cluster as broken.
-            self.announcements.refresh(&self.allocator);
+            self.announcements.refresh(&mut self.allocator);
             self.holdings.schedule_now();
         }
         let has_stack = self.links.has_stack.load(Ordering::Acquire);
@@ -392,7 +392,8 @@ impl Driver for Controller {
             self.allocator.settled(key);
             return;
         };
-        let events = events::for_change(allocation, &change, &record.observed, record.yielded.as_ref());
+        let mut events = events::for_replacements(&self.allocator, &change, &record.observed);
+        events.extend(events::for_change(allocation, &change, &record.observed, record.yielded.as_ref()));
         self.writer.start(key, record, Write { change, events });
     }
 }

@@ -12,7 +12,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::EventType;
 use operator_core::address::input::view::ObservedStatus;
 use operator_core::address::status::allocation::{Notes, Risk};
-use operator_core::address::{Allocation, ServiceKey, Yielded};
+use operator_core::address::{Allocation, Allocator, ServiceKey, Yielded};
 use std::net::IpAddr;
 
 /// The action of events about address allocation.
@@ -77,6 +77,17 @@ pub(crate) fn for_change(
     let is_new = change.addresses.is_some();
     events.extend(of(ConditionType::ServiceAnnounced).and_then(|condition| announced(condition, is_new, before)));
     events
+}
+
+/// Names the foreign host of each address that `change` replaces.
+pub(crate) fn for_replacements(allocator: &Allocator, change: &Change, before: &ObservedStatus) -> Vec<ServiceEvent> {
+    let Some(now) = change.addresses.as_ref().filter(|now| !now.is_empty()) else { return Vec::new() };
+    let event = |address: &IpAddr| {
+        let host = allocator.replaced_for(*address)?;
+        let message = format!("replaced {address} before announcing it, because {host}; exclude it from its pool");
+        Some(ServiceEvent::new(EventType::Warning, AnnouncementReason::AddressInUse.as_str(), "Replace", &message))
+    };
+    before.addresses.iter().filter(|address| !now.contains(address)).filter_map(event).collect()
 }
 
 /// Reports which node announces the address, or why none does. `is_new` means that this change sets the addresses.

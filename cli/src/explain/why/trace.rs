@@ -12,6 +12,7 @@ use crds::speaker::Protocol;
 use operator_core::address::input::request::is_ours;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::registry::blocked::configured;
+use operator_core::address::registry::ledger::FOREIGN_HOSTS;
 use operator_core::address::status::allocation::Risk;
 use operator_core::reach::{self, Announcers, Reach, SpeakerNodes, Way};
 use resolved::Labels;
@@ -204,6 +205,8 @@ fn unheld(facts: &Facts<'_>, address: IpAddr) -> Vec<Link> {
     } else if let Some((setting, _)) = configured(facts.content).iter().find(|(_, blocked)| blocked.contains(&address))
     {
         info(format!("it {setting}, so no Service gets it"))
+    } else if let Some((FOREIGN_HOSTS, mac)) = last_holder.and_then(|holder| holder.split_once('/')) {
+        info(format!("no Service holds it; another host ({mac}) answered for it, so it is allocated last"))
     } else if let Some(holder) = last_holder {
         info(format!("no Service holds it; {holder} held it last and gets it back first"))
     } else if pool.below_start.iter().any(contains) {

@@ -19,6 +19,7 @@ use super::registry::blocked::{Blocker, configured, possible_subnet_addresses, r
 use super::registry::ledger::{Ledger, MACHINES};
 use super::registry::overwrites::Overwrites;
 use super::registry::pool_index::PoolIndex;
+use super::status::announced::{Announcements, ForeignHost};
 use super::{Allocation, Holdings, ServiceKey};
 use crds::condition::WaitingReason;
 use crds::{Configuration, SpeakerStatus};
@@ -134,6 +135,19 @@ impl Allocator {
             is_outdated || (has_subnet && matches!(source, Blocker::Supposed(of) if of == node))
         });
         sources.into_iter().for_each(|(source, addresses)| self.registry.block(source, addresses));
+    }
+
+    /// Applies the speakers' reports, which have `changed` for these addresses, or for all. Services get another address
+    /// if a foreign host answers for one that lbstack has picked and that no client can have used.
+    pub fn handle_reports(&mut self, reports: &Announcements, changed: Option<&[RangeInclusive<IpAddr>]>) {
+        self.registry.review_trials(reports, changed);
+    }
+
+    /// The foreign host because of which `address` is being replaced.
+    #[must_use]
+    pub fn replaced_for(&self, address: IpAddr) -> Option<&ForeignHost> {
+        let trials = &self.registry.trials;
+        trials.foreign_host(address).filter(|_| trials.has_failed(address))
     }
 
     /// Restores the ledger after a restart. Entries for addresses that are held again are dropped.

@@ -5,10 +5,12 @@
 
 use self::addresses::Addresses;
 use self::blocked::Blocker;
+use self::ledger::FOREIGN_HOSTS;
 use self::named::Named;
 use self::records::{Record, Records};
 use self::schedule::Schedule;
 use self::sharing::{Clash, Sharing};
+use self::trials::Trials;
 use crate::address::status::allocation::Risk;
 use crate::address::{Family, ServiceKey};
 use std::collections::BTreeSet;
@@ -28,6 +30,7 @@ mod rank;
 pub(super) mod records;
 pub(super) mod schedule;
 pub(super) mod sharing;
+mod trials;
 
 /// The number of partners that a condition names. Further partners come and go without changing any message.
 pub(super) const NAMED_PARTNERS: usize = 5;
@@ -39,6 +42,7 @@ pub(super) struct Registry {
     pub(super) named: Named,
     pub(super) sharing: Sharing,
     pub(super) addresses: Addresses,
+    pub(super) trials: Trials,
     pub(super) schedule: Schedule,
 }
 
@@ -129,7 +133,10 @@ impl Registry {
         }
         if holders.is_empty() {
             self.addresses.holders.remove(&address);
-            self.addresses.retain_for(address, key, &mut self.schedule);
+            // An address that a foreign host uses is retained for that host, so that it is allocated last.
+            let host = self.trials.end(address);
+            let host = host.map(|host| ServiceKey::new(FOREIGN_HOSTS, host.mac().unwrap_or("unknown")));
+            self.addresses.retain_for(address, host.as_ref().unwrap_or(key), &mut self.schedule);
         } else if is_named(at, holders.len()) {
             self.decide_for_partners(address, key);
         }

@@ -15,7 +15,7 @@ fn only_speakers_with_a_serving_pod_count() {
         tracker.set_speaker(node.to_owned(), Some(Arc::new(serde_json::from_value(status.clone()).unwrap())));
     }
     let message = |tracker: &mut AnnouncementTracker| {
-        tracker.refresh(&Allocator::default());
+        tracker.refresh(&mut Allocator::default());
         announced_condition(&tracker.current, &ServiceKey::new("default", "web"), &["192.0.2.1".parse().unwrap()])
             .unwrap()
             .message

@@ -5,7 +5,8 @@
 //! separately. If one part of a request cannot be met, the Service keeps all its old addresses.
 //!
 //! Only a change of the request moves a Service. Editing pools, labels or namespaces does not, except for removed
-//! addresses with `onRemoval: Renumber` or `Release`. The cost does not depend on the number of held addresses.
+//! addresses with `onRemoval: Renumber` or `Release`. A new address that a foreign host answers for is replaced too. The
+//! cost does not depend on the number of held addresses.
 
 use self::slots::Slot;
 use super::settings::{Labels, Settings};
@@ -43,6 +44,8 @@ pub(super) struct Chooser<'a> {
     chosen: Vec<IpAddr>,
     /// The addresses that fill the other slots, while one slot is chosen.
     in_other_slots: Vec<IpAddr>,
+    /// The slot that is being chosen has an address whose trial has failed.
+    is_replacing: bool,
 }
 
 /// The addresses that a Service should hold.
@@ -83,6 +86,7 @@ impl<'a> Chooser<'a> {
             ignores_holders: false,
             chosen: Vec::new(),
             in_other_slots: Vec::new(),
+            is_replacing: false,
         })
     }
 
@@ -106,6 +110,7 @@ impl<'a> Chooser<'a> {
         for (index, slot) in slots.iter().copied().enumerate() {
             let later = slots[index + 1..].iter().filter_map(|later| later.present);
             self.in_other_slots = found.iter().chain(later).map(|held| held.address).collect();
+            self.is_replacing = slot.address.is_none() && slot.present.is_some_and(|it| self.has_failed(it, slot.pool));
             let target = self.target(request, slot);
             let lack = target.is_err().then(|| (slot.family, slot.pool.map(str::to_owned)));
             if let Some(lack) = lack.filter(|lack| !lacking.contains(lack)) {
@@ -119,6 +124,10 @@ impl<'a> Chooser<'a> {
                 // The Service should be renumbered, but no other address meets its request. It stays until one does.
                 Err(refusal) if slot.present.is_some_and(|present| self.is_to_move(present, slot.pool)) => {
                     unmet.push(format!("it would be renumbered, but {}", refusal.message));
+                    found.extend(slot.present.cloned());
+                }
+                Err(refusal) if self.is_replacing => {
+                    unmet.push(format!("it would leave an address that another host uses, but {}", refusal.message));
                     found.extend(slot.present.cloned());
                 }
                 Err(refusal) => refusals.push((slot, refusal)),
@@ -168,6 +177,11 @@ impl<'a> Chooser<'a> {
             && !matches!(self.pool_index.locate(present.address), Place::Offered(_))
     }
 
+    /// Whether a foreign host answers for `present`, which lbstack has just picked and which still matches the request.
+    fn has_failed(&self, present: &Held, pool: Option<&str>) -> bool {
+        self.registry.trials.has_failed(present.address) && pool.is_none_or(|name| self.is_of_pool(present, name))
+    }
+
     fn target(&self, request: &Request, slot: Slot<'_>) -> Result<Held, Refusal> {
         let Slot { family, address, pool, present } = slot;
         if let Some(address) = address {
@@ -180,6 +194,7 @@ impl<'a> Chooser<'a> {
             };
         }
         let stays = |held: &&Held| !self.is_to_move(held, pool) && pool.is_none_or(|name| self.is_of_pool(held, name));
+        let present = if self.is_replacing { None } else { present };
         let own = present.filter(stays).cloned().or_else(|| self.reoffered(pool, family));
         match (own.or_else(|| self.not_yet_gone(pool, family)), pool) {
             (Some(held), _) => Ok(held),
@@ -191,6 +206,7 @@ impl<'a> Chooser<'a> {
     /// A leaving address that the Service could get again. Without this, reverting an edit would change its address.
     fn not_yet_gone(&self, pool: Option<&str>, family: Family) -> Option<Held> {
         let own = self.record.leaving.iter().copied().filter(|address| Family::of(*address) == family);
+        let own = own.filter(|address| !self.registry.trials.has_failed(*address));
         let fits = |of: &Pool| pool.map_or(of.auto_assign, |name| of.name == name);
         own.filter(|address| self.pool_index.offering(*address).is_some_and(fits)).find_map(|a| self.explicit(a).ok())
     }

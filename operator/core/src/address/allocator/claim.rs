@@ -157,6 +157,7 @@ fn adopt(registry: &mut Registry, key: &ServiceKey, claimed: Claimed) {
             Some(rank) => record.set_rank(address, rank),
             None => registry.rank_last(key, address, false),
         }
+        registry.end_trial(address);
         registry.assign(key, address);
     }
 }

@@ -168,6 +168,7 @@ impl Decider<'_> {
         }
         self.release_captured(key);
         self.name_pools(key);
+        self.registry.end_chosen_trials(key);
         let mut allocation = self.choose_and_apply(key, now);
         self.accept_ports(key);
         // Clients may still reach the Service through the Nodes' addresses, so they stay until there is a replacement.
@@ -299,7 +300,7 @@ impl Decider<'_> {
         record.leaving.retain(|address| !new.contains(address));
         let back = record.retiring.extract_if(.., |old| new.contains(&old.held.address)).map(|old| old.held.address);
         let back: Vec<IpAddr> = back.collect();
-        let (old, released): (Vec<_>, Vec<_>) = gone.into_iter().partition(|held| self.retires(held, wanted));
+        let (old, released): (Vec<_>, Vec<_>) = gone.iter().cloned().partition(|held| self.retires(held, wanted));
         let released: Vec<IpAddr> = released.into_iter().map(|held| held.address).collect();
         self.retire(key, old, now);
         self.registry.leave(key, &released);
@@ -307,6 +308,7 @@ impl Decider<'_> {
         let gained: Vec<IpAddr> = new.iter().copied().filter(|address| !back.contains(address)).collect();
         let keeps_another = self.registry.records.get(key).is_some_and(|it| it.assigned().count() > gained.len());
         for address in gained {
+            self.registry.begin_trial(key, address, &gone);
             self.registry.rank_last(key, address, keeps_another);
             self.registry.assign(key, address);
         }

@@ -23,6 +23,7 @@ mod renumber_over;
 mod retained;
 mod several;
 mod sharing;
+mod trials;
 mod world;
 
 pub(crate) use world::*;

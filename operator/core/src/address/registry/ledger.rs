@@ -26,7 +26,9 @@ const HELD: u32 = u32::MAX;
 
 /// The pseudo-namespace for addresses of deleted Nodes. No real namespace has a capital letter.
 pub(crate) const MACHINES: &str = "Node";
-/// Set in the position of a Node's address, so that it is allocated after all others.
+/// The pseudo-namespace for addresses that a foreign host answered for. The name is the host's MAC address.
+pub const FOREIGN_HOSTS: &str = "Host";
+/// Set in the position of a Node's or a foreign host's address, so that it is allocated after all others.
 const LAST: u64 = 1 << 63;
 /// The maximum number of entries per pool.
 pub const PER_POOL: usize = 1_024;
@@ -63,9 +65,9 @@ impl Entry {
         [&self.service].into_iter().chain(&self.partners)
     }
 
-    /// The position in the order of reuse: the oldest entry first, and the addresses of Nodes last.
+    /// The position in the order of reuse: the oldest entry first, and the addresses of Nodes and foreign hosts last.
     fn since(&self, number: u64) -> u64 {
-        if self.service.namespace() == MACHINES { number | LAST } else { number }
+        if [MACHINES, FOREIGN_HOSTS].contains(&self.service.namespace()) { number | LAST } else { number }
     }
 
     fn bytes(&self) -> usize {
@@ -131,6 +133,12 @@ impl Ledger {
     pub(crate) fn since(&self, address: IpAddr) -> Option<u64> {
         let number = *self.by_address.get(&address)?;
         self.entries.get(&number).map(|entry| entry.since(number))
+    }
+
+    /// Whether `address` was released because a foreign host answered for it.
+    pub(crate) fn is_of_foreign_host(&self, address: IpAddr) -> bool {
+        let entry = self.by_address.get(&address).and_then(|number| self.entries.get(number));
+        entry.is_some_and(|entry| entry.service.namespace() == FOREIGN_HOSTS)
     }
 
     /// The addresses that are retained for a Service, most recently released first.

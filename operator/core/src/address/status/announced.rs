@@ -18,6 +18,7 @@ use crds::configuration::AcceptedPool;
 use crds::speaker::{Protocol, UnservedService};
 use crds::status::{LIST_CAP, NAMED_NODES};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
@@ -77,6 +78,43 @@ enum Outcome<'a> {
 #[derive(Debug)]
 struct Outcomes<'a>(Vec<(Protocol, Outcome<'a>)>);
 
+/// What the reports say about who uses an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Usage {
+    /// No node has probed for it yet, for example because its Service has no endpoints.
+    Unknown,
+    /// A node announces it, or clients are meant to reach it without an announcement.
+    OpenToClients,
+    /// Another host answers for it, and no node does.
+    Foreign(ForeignHost),
+}
+
+/// A host without a speaker that uses an address, as the message of the reason `AddressInUse` describes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignHost(String);
+
+impl ForeignHost {
+    /// Its MAC address, with which the message begins if the host replied to a probe.
+    pub(crate) fn mac(&self) -> Option<&str> {
+        let (first, _) = self.0.split_once(": ")?;
+        let is_byte = |text: &str| u8::from_str_radix(text, 16).is_ok();
+        (first.contains(':') && first.split(':').all(is_byte)).then_some(first)
+    }
+}
+
+impl fmt::Display for ForeignHost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.mac() {
+            Some(mac) => write!(f, "the host {mac} answers for it"),
+            // The rest of the message is a fix, which a replaced address does not need.
+            None => f.write_str(self.0.split(": ").next().unwrap_or_default()),
+        }
+    }
+}
+
+/// The reasons of an address that clients may reach through a static route, or on its node.
+const NEEDS_NO_ANNOUNCEMENT: [AnnouncementReason; 3] =
+    [AnnouncementReason::PoolSilenced, AnnouncementReason::NoAdvertisement, AnnouncementReason::NodeAddress];
 /// The reasons that concern only the reporting node and do not explain why no other node announces the address.
 const OF_ONE_NODE: [AnnouncementReason; 4] = [
     AnnouncementReason::AddressOfOtherNode,
@@ -167,6 +205,22 @@ impl Announcements {
             let mut groups = self.groups.iter().filter(|it| it.node == node && it.withheld.as_ref().is_none_or(is_own));
             groups.any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
         })
+    }
+
+    /// Who uses an address. An announcement counts even if its speaker has died since.
+    pub(crate) fn usage(&self, address: IpAddr) -> Usage {
+        let lists = |group: &&Group| warnings::overlaps(&group.ranges, &(address..=address));
+        let is_open = |why: &Why| NEEDS_NO_ANNOUNCEMENT.iter().any(|reason| reason.as_str() == why.reason);
+        let mut all = self.groups.iter().chain(&self.void).filter(lists);
+        if all.any(|group| group.withheld.as_ref().is_none_or(is_open)) {
+            return Usage::OpenToClients;
+        }
+
+        let mut withheld = self.groups.iter().filter(lists).filter_map(|group| group.withheld.as_ref());
+        match withheld.find(|why| why.reason == AnnouncementReason::AddressInUse.as_str()) {
+            Some(why) => Usage::Foreign(ForeignHost(cause(&why.reason, &why.message, Some(&why.reason)))),
+            None => Usage::Unknown,
+        }
     }
 
     /// Names the dead speakers whose last reports announce an address.

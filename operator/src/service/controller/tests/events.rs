@@ -218,3 +218,21 @@ async fn a_new_service_gets_a_second_event_only_if_its_pods_never_start() {
         assert_eq!(world.events("a").iter().filter(|it| *it == reason).count(), count, "{reason}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn replacement_of_a_new_address_names_the_foreign_host() {
+    let mut world = World::start(Fence::held_for_tests());
+    world.create("shop", "");
+    world.sync();
+    world.speak("a", &[]);
+    world.run().await;
+    let message = format!("02:00:00:00:00:07: {}", crds::announcement::AnnouncementReason::AddressInUse.message());
+    world.report("a", json!({"withheld": [{"address": "192.0.2.0", "reason": "AddressInUse", "message": message}]}));
+    world.run().await;
+    assert_eq!(world.addresses("shop"), ["192.0.2.1"]);
+    assert_eq!(world.events("shop"), ["IPAllocated", "AddressInUse", "Released", "IPAllocated"]);
+    assert_eq!(
+        world.server().notes[1],
+        "replaced 192.0.2.0 before announcing it, because the host 02:00:00:00:00:07 answers for it; exclude it from its pool"
+    );
+}

@@ -22,6 +22,8 @@ pub(super) struct Server {
     pub(super) tried: Vec<Instant>,
     /// The Service and the reason of each event written.
     pub(super) events: Vec<(String, String)>,
+    /// The message of each event written.
+    pub(super) notes: Vec<String>,
 }
 
 pub(super) struct World {
@@ -193,6 +195,7 @@ impl Server {
         self.patches = Vec::new();
         self.tried = Vec::new();
         self.events = Vec::new();
+        self.notes = Vec::new();
     }
 
     pub(super) fn edit(&mut self, name: &str, edit: impl FnOnce(&mut Value)) {
@@ -208,6 +211,7 @@ impl Server {
         if path.contains("/events") {
             let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
             self.events.push((text(&body["regarding"]["name"]), text(&body["reason"])));
+            self.notes.push(text(&body["note"]));
             return Some((200, body.clone()));
         }
         if path.contains("/configmaps") || path.contains("/customresourcedefinitions") {

@@ -4,7 +4,7 @@
 //! join, the lowest unused one in the order of the ranges, and the one that has been retained longest. A node's own
 //! address comes after these, because it cannot fail over. Across pools, reserved and retained addresses come first,
 //! then pools with a `serviceAllocation` by priority, then the others by name. A free address that another Service
-//! requests is allocated last.
+//! requests is allocated last, and so is one that a foreign host answered for.
 
 use super::{Chooser, grant};
 use crate::address::Refusal;
@@ -114,16 +114,24 @@ impl Chooser<'_> {
         }
         let automatic = || usable().filter(|pool| pool.auto_assign);
         let offers = automatic().filter_map(|pool| Some((self.offer(pool, family)?, pool)));
-        let found = first_preferring(offers, |(address, _)| !self.is_named_and_free(*address));
+        let found = first_preferring(offers, |(address, _)| !self.is_last_resort(*address));
         found.map(|(address, pool)| grant(address, pool)).ok_or_else(|| {
             let protected_port = automatic().find_map(|pool| self.protected_port(pool, family));
             protected_port.unwrap_or_else(|| self.why_none(family, pools()))
         })
     }
 
-    /// Whether a Service requests `address` and no Service holds it.
-    fn is_named_and_free(&self, address: IpAddr) -> bool {
-        self.registry.named.contains(address) && !self.registry.addresses.holders.contains_key(&address)
+    /// Whether no Service holds `address`, but one requests it or a foreign host answered for it.
+    fn is_last_resort(&self, address: IpAddr) -> bool {
+        let addresses = &self.registry.addresses;
+        let is_named_and_free = self.registry.named.contains(address) && !addresses.holders.contains_key(&address);
+        is_named_and_free || addresses.ledger.is_of_foreign_host(address)
+    }
+
+    /// The available addresses of `pool`, best first. One address of a foreign host never replaces another.
+    fn available(&self, pool: &Pool, family: Family) -> impl Iterator<Item = IpAddr> {
+        let ledger = &self.registry.addresses.ledger;
+        pool.available(family).filter(|address| !(self.is_replacing && ledger.is_of_foreign_host(*address)))
     }
 
     /// The best address of `pool` for this Service.
@@ -136,7 +144,7 @@ impl Chooser<'_> {
         self.reserved(pool, family)
             .or_else(|| self.retained(family).find(|(_, of)| of.name == pool.name).map(|(address, _)| address))
             .or_else(|| joinable.next())
-            .or_else(|| first_preferring(pool.available(family), |address| !self.is_named_and_free(*address)))
+            .or_else(|| first_preferring(self.available(pool, family), |address| !self.is_last_resort(*address)))
             .or_else(|| self.offer_node_address(pool, family))
     }
 
@@ -164,6 +172,7 @@ impl Chooser<'_> {
             .flat_map(move |span| self.registry.sharing.joinable(&self.facts.key, span.first(), span.last()));
         found.filter(move |found| {
             !pool.reserved.contains_key(found)
+                && !self.registry.trials.has_failed(*found)
                 && !self.in_other_slots.contains(found)
                 && self.blocked.against(*found, &self.facts.key).is_none()
         })
