@@ -115,6 +115,8 @@ pub mod annotation {
     pub const PREFIX: &str = "lbstack.dev/";
     /// On a CRD: its schema number. The operator never replaces a CRD that has a higher number.
     pub const CRD_NUMBER: &str = "lbstack.dev/crd-number";
+    /// With the value `disabled`, Flux never deletes the object.
+    pub const FLUX_PRUNE: &str = "kustomize.toolkit.fluxcd.io/prune";
     /// On the stack and on the operator's pods: the chart's digest of the settings that speakers inherit from those pods.
     pub const OPERATOR_REVISION: &str = "lbstack.dev/operator-revision";
     /// On a Node, as an annotation or a label: any value except `false` moves its addresses to other nodes at once.

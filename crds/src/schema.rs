@@ -72,6 +72,10 @@ pub fn of(kind: &str) -> Option<JSONSchemaProps> {
 
 fn finish(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
     crd.metadata.annotations.get_or_insert_default().insert(annotation::CRD_NUMBER.to_owned(), CRD_NUMBER.to_string());
+    if crd.metadata.name == Some(stack_crd_name()) {
+        // This CRD owns the ledger, which must outlive a Flux Kustomization that is removed by mistake.
+        crd.metadata.annotations.get_or_insert_default().insert(annotation::FLUX_PRUNE.into(), "disabled".into());
+    }
     let kind = crd.spec.names.kind.clone();
     for version in &mut crd.spec.versions {
         version.additional_printer_columns = Some(columns::of(&kind));

@@ -75,13 +75,7 @@ spec:
               them.
             properties:
               addresses:
-                description: >-
-                  The IPv4 and IPv6 addresses of the pool, as CIDRs (`192.0.2.0/26`), ranges
-                  (`192.0.2.100-192.0.2.120` or `192.0.2.100-120`) or single addresses. An entry may
-                  list several, separated by commas, semicolons or spaces. A CIDR with host bits
-                  means its whole network. Ambiguous text, such as a leading zero, is refused, and so
-                  are multicast, loopback, link-local, unspecified and IPv4-mapped addresses. Ranges
-                  are used in the order listed, lowest address first.
+                description: "The IPv4 and IPv6 addresses of the pool, as CIDRs (`192.0.2.0/26`), ranges (`192.0.2.100-192.0.2.120` or `192.0.2.100-120`) or single addresses. An entry may list several, separated by commas, semicolons or spaces. A CIDR with host bits starts at the address that you typed: `192.0.2.200/28` gives out `.200` to `.207`, and `.192` to `.199` only to a Service that holds or requests one, or for which it is reserved or retained. Ambiguous text, such as a leading zero, is refused, and so are multicast, loopback, link-local, unspecified and IPv4-mapped addresses. Ranges are used in the order listed, lowest address first."
                 items:
                   maxLength: 160
                   type: string

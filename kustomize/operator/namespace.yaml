@@ -4,8 +4,10 @@ metadata:
   name: lbstack-system
   annotations:
     # `targetNamespace` renames this object, possibly to a namespace that exists. Flux then leaves that namespace as it
-    # is, and never prunes it, because it prunes only objects that it has labelled. Other tools: ../overlays/existing-namespace.
+    # is. Other tools: ../overlays/existing-namespace.
     kustomize.toolkit.fluxcd.io/ssa: IfNotPresent
+    # The namespace holds the ledger, which records each Service's address.
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     # Speakers answer ARP for addresses of the nodes' own segment, so they run on the host network.
     pod-security.kubernetes.io/enforce: privileged

@@ -29,7 +29,6 @@ use crate::watch::Stores;
 use anyhow::bail;
 use futures::StreamExt as _;
 use runtime::{deadline, memory};
-use std::pin::pin;
 use std::sync::Arc;
 use tokio::time::{Instant, sleep_until};
 
@@ -41,7 +40,6 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> 
     let mut watches = watch::all(&context, &stores).ready_chunks(BATCH);
     let mut configuration = links.configuration.subscribe();
     let shutdown = context.shutdown.clone();
-    let mut stored_ledger = pin!(ledger::read(context.clone()));
     let mut controller = Controller::new(&context, links);
     let mut trim_at = None;
     // The stack controller may already have published a configuration.
@@ -56,7 +54,7 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> 
                     controller.configure(&configuration);
                 }
             }
-            ledger = &mut stored_ledger, if !controller.has_ledger() => controller.load_ledger(ledger),
+            Some(ledger) = controller.ledger.next() => controller.load_ledger(ledger),
             Some((key, outcome)) = controller.writer.next() => controller.handle_write(key, outcome),
             batch = watches.next() => match batch {
                 Some(batch) => {

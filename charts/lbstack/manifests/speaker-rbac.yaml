@@ -5,6 +5,9 @@ kind: ServiceAccount
 metadata:
   name: lbstack-speaker
   namespace: lbstack-system
+  annotations:
+    # The speakers outlive a pruned install, and a new account would not accept their tokens when it is restored.
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crds::names::object;
+use crds::names::{annotation, object};
 use operator_core::address::input::request::is_ours;
 use operator_core::address::registry::ledger::HOLDERS;
 use operator_core::address::{Ledger, ServiceKey};
@@ -48,8 +48,8 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
         "metadata": {
             "name": object::LEDGER,
             "namespace": live.namespace,
-            // The operator rewrites the ConfigMap, and Flux must not put this version back.
-            "annotations": {"kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent"},
+            // The operator rewrites the ConfigMap, and Flux must neither put this version back nor prune a later one.
+            "annotations": {"kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent", (annotation::FLUX_PRUNE): "disabled"},
         },
         "data": data,
     });

@@ -47,7 +47,7 @@ pub(super) struct Controller {
     sync: InitialSync,
     first_reports: FirstReports,
     pub(super) writer: StatusWriter,
-    ledger: LedgerWriter,
+    pub(super) ledger: LedgerWriter,
     events: EventQueue,
     announcements: AnnouncementTracker,
     holdings: HoldingsPublisher,
@@ -107,14 +107,15 @@ impl Controller {
         }
     }
 
-    pub(super) const fn has_ledger(&self) -> bool {
-        self.sync.ledger
-    }
-
+    /// Takes the stored ledger, or later the entries that another writer has added to it.
     pub(super) fn load_ledger(&mut self, ledger: Ledger) {
-        self.ledger.handle_stored(&ledger);
-        self.allocator.remember(ledger);
-        self.sync.ledger = true;
+        if std::mem::replace(&mut self.sync.ledger, true) {
+            tracing::info!("merging restored entries into the ledger");
+            self.allocator.merge(&ledger);
+        } else {
+            self.allocator.remember(ledger);
+        }
+        self.ledger.handle_merged();
     }
 
     pub(super) fn handle_event(&mut self, event: WatchEvent) {
@@ -146,6 +147,7 @@ impl Controller {
                 self.sync.speakers = true;
                 self.announcements.schedule(self.next_scan);
             }
+            WatchEvent::Ledger(version) => self.ledger.handle_watched(version),
             WatchEvent::Serving(nodes) => {
                 (self.announcements.serving, self.sync.slices) = (nodes, true);
                 self.announcements.schedule(self.next_scan);
@@ -256,7 +258,7 @@ impl Controller {
             self.announcements.scan_at.0,
             self.first_reports.wake_at(),
             self.sync.wake_at(Instant::now()),
-            self.ledger.wake_at(),
+            self.ledger.wake_at().filter(|_| self.sync.is_done()),
             self.allocator.next_deadline().map(|until| self.clock.instant_of(until)),
         ];
         deadlines.into_iter().flatten().fold(self.events.wake_at(), Instant::min)
@@ -332,7 +334,7 @@ impl Controller {
         }
         self.events.flush(&self.records);
         if self.sync.is_done() {
-            self.ledger.finish(&self.allocator).await;
+            self.ledger.finish(&mut self.allocator).await;
         }
     }
 }

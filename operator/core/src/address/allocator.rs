@@ -155,6 +155,19 @@ impl Allocator {
         self.registry.addresses.remember(ledger, &mut self.registry.schedule);
     }
 
+    /// Merges a backup that was restored after the start. No Service moves. The backup decides for whom a free address is
+    /// retained, unless its Service has another address by now and the entry would only displace a useful one.
+    pub fn merge(&mut self, backup: &Ledger) {
+        let addresses = &self.registry.addresses;
+        let mut merged = addresses.ledger.clone();
+        merged.merge(backup, |address, service| {
+            let has_another = self.held(service).any(|held| held.is_ipv4() == address.is_ipv4());
+            let displaces = has_another && addresses.ledger.since(address).is_some();
+            !displaces && !addresses.holders.contains_key(&address)
+        });
+        self.remember(merged);
+    }
+
     /// Records the current state of a Service, from a watch event or the response to a write. The caller must never
     /// pass an older state after a newer one.
     pub fn observe(&mut self, facts: ServiceFacts, now: Instant) {

@@ -9,7 +9,8 @@
 //! cluster into the ledger before rebuilding it.
 //!
 //! The ConfigMap also lists the held addresses, in the same form. They are read as retained, so a cluster that is restored
-//! without its Services' statuses gives each Service its address again.
+//! without its Services' statuses gives each Service its address again. A backup that is restored while the operator runs
+//! is merged: its entries become the newest, but take no address from a holder.
 
 use crate::address::{ServiceKey, take_out};
 use std::collections::{BTreeMap, BTreeSet};
@@ -152,6 +153,20 @@ impl Ledger {
         self.by_address.keys().filter_map(|address| Some((*address, self.since(*address)?)))
     }
 
+    /// Whether no address is retained.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// Adds those entries of `backup` for which `counts` holds, as the newest.
+    pub(crate) fn merge(&mut self, backup: &Self, counts: impl Fn(IpAddr, &ServiceKey) -> bool) {
+        for entry in backup.entries.values().filter(|entry| counts(entry.address, &entry.service)) {
+            self.add(entry.clone());
+        }
+        self.fit_into_object();
+    }
+
     /// Increases with every change, so that the caller can skip writing an unchanged ledger.
     #[must_use]
     pub const fn changes(&self) -> u64 {
@@ -187,7 +202,15 @@ impl Ledger {
     /// Parses the data of a ConfigMap. Also returns the malformed lines, each with its pool.
     #[must_use]
     pub fn read(data: &BTreeMap<String, String>) -> (Self, Vec<String>) {
+        Self::read_added(data, &BTreeMap::new())
+    }
+
+    /// Like [`Self::read`], without the lines that the ConfigMap had `before`.
+    #[must_use]
+    pub fn read_added(data: &BTreeMap<String, String>, before: &BTreeMap<String, String>) -> (Self, Vec<String>) {
+        let known: BTreeSet<&str> = before.values().flat_map(|text| text.lines()).collect();
         let lines = data.iter().flat_map(|(pool, text)| text.lines().map(move |line| (pool, line)));
+        let lines = lines.filter(|(_, line)| !known.contains(line));
         let (read, unread): (Vec<_>, Vec<_>) =
             lines.map(|(pool, line)| (pool, line, parse(line))).partition(|l| l.2.is_some());
         let mut read: Vec<_> = read.into_iter().filter_map(|(pool, _, parsed)| Some((parsed?, pool))).collect();

@@ -395,3 +395,50 @@ fn held_addresses_displace_retained_ones_at_the_size_limit() {
     assert!(data["holders"].len() < 900 * 1_024);
     assert_eq!(crate::address::Ledger::read(&data).0.iter().count(), data["holders"].lines().count());
 }
+
+fn restore(world: &mut World, lines: &str) {
+    world.allocator.merge(&Ledger::read(&[("holders".to_owned(), lines.to_owned())].into()).0);
+    world.run();
+}
+
+#[test]
+fn late_backup_moves_no_service_and_keeps_what_the_ledger_has_learned() {
+    let mut world = World::with(&[pool("a", &["192.0.2.0/29"])]);
+    world.put(service("early", 1));
+    world.put(service("deleted", 2));
+    world.run();
+    world.remove("deleted");
+    restore(&mut world, "192.0.2.0 default/too-late\n192.0.2.1 default/early\n192.0.2.2 default/restored\n");
+    let names = ["early", "new", "too-late", "restored", "deleted"];
+    names[1..].iter().zip(3..).for_each(|(name, created)| world.put(service(name, created)));
+    world.run();
+    let addresses = names.map(|name| world.addresses(name).concat());
+    assert_eq!(addresses, ["192.0.2.0", "192.0.2.3", "192.0.2.4", "192.0.2.2", "192.0.2.1"]);
+}
+
+#[test]
+fn services_that_came_before_the_backup_get_its_addresses_when_they_are_created_again() {
+    let mut world = World::with(&[pool("a", &["192.0.2.0/29"])]);
+    world.put(service("alpha", 1));
+    world.put(service("zulu", 2));
+    world.run();
+    world.remove("alpha");
+    world.remove("zulu");
+    restore(&mut world, "192.0.2.0 default/zulu\n192.0.2.1 default/alpha\n");
+    assert_eq!(world.allocator.holdings().pools["a"].available_v4, 8);
+    world.put(service("alpha", 3));
+    world.put(service("zulu", 4));
+    world.run();
+    assert_eq!([world.addresses("alpha"), world.addresses("zulu")], [["192.0.2.1"], ["192.0.2.0"]]);
+}
+
+#[test]
+fn service_in_another_namespace_may_name_a_retained_address() {
+    let mut world = World::with(&[pool("a", &["192.0.2.0/29"])]);
+    world.put(service("old/web", 1));
+    world.run();
+    world.remove("old/web");
+    world.put(asking("new/web", 2, "192.0.2.0"));
+    world.run();
+    assert_eq!(world.addresses("new/web"), ["192.0.2.0"]);
+}
