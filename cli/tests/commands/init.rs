@@ -25,6 +25,7 @@ fn flux_install_has_the_registry_and_a_pool_of_the_subnet() {
     for (file, part) in [
         ("infra/lb/values.yaml", "- name: lan\n"),
         ("infra/lb/values.yaml", "10.0.0.240-10.0.0.249"),
+        ("infra/lb/release.yaml", "kustomize.toolkit.fluxcd.io/prune: disabled"),
         ("infra/lb/release.yaml", "url: oci://example.com/team/charts/lbstack\n"),
         ("infra/lb/release.yaml", "\n  secretRef: {name: login}\n"),
         ("clusters/home/lb.yaml", "namespace: edge}"),

@@ -252,3 +252,13 @@ fn a_violation_has_its_path_and_never_quotes_the_value() {
         assert_eq!(found(value).as_deref(), Some(expected));
     }
 }
+
+#[test]
+fn flux_prunes_every_crd_but_the_one_that_owns_the_ledger() {
+    use kube::ResourceExt as _;
+    let is_kept = |crd: &CustomResourceDefinition| {
+        crd.annotations().get(annotation::FLUX_PRUNE).is_some_and(|it| it == "disabled")
+    };
+    let kept: Vec<String> = all().into_iter().filter(is_kept).map(|crd| crd.name_any()).collect();
+    assert_eq!(kept, [stack_crd_name()]);
+}

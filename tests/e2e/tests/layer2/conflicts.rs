@@ -10,13 +10,16 @@ use e2e::platform::{DEFAULT_TIMEOUT, Platform, spec, workload};
 use e2e::wait::until;
 use serde_json::json;
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("address_held_by_a_foreign_host_is_withheld_until_released_and_then_defended @shared", foreign_host_conflict)];
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("address_held_by_a_foreign_host_is_withheld_until_released_and_then_defended @shared", foreign_host_conflict),
+    ("new_address_of_a_foreign_host_is_replaced @shared", replacement),
+];
 
 /// The test's namespace and Service.
 const WEB: (&str, &str) = ("conflict", "web");
-/// The only address of its pool, so that the Service gets it.
+/// The first address of its pool, so that the Service gets it.
 const ADDRESS: &str = "192.168.33.240";
+const NEXT_ADDRESS: &str = "192.168.33.241";
 const ANNOUNCED: &str = "lbstack.dev/Announced";
 
 fn foreign_host_conflict(lab: &Lab) -> Result<()> {
@@ -30,13 +33,41 @@ fn foreign_host_conflict(lab: &Lab) -> Result<()> {
     outcome
 }
 
-fn conflict_before_and_after_announcing(platform: &Platform<'_>, foreign: &Plug) -> Result<()> {
-    let mac = foreign.host().mac();
+fn replacement(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    platform.wait_speakers()?;
+    let pool = json!({"name": "conflict", "addresses": [ADDRESS, NEXT_ADDRESS], "autoAssign": false});
+    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool(), pool]}))?;
+    lab.observers().declare(|declared| declared.changes.extend([format!("{}/{}", WEB.0, WEB.1)]));
+    let foreign = lab.add_client("foreign", 1)?;
+    let outcome = replace_before_announcing(&platform, &foreign);
+    foreign.remove()?;
+    outcome
+}
+
+fn replace_before_announcing(platform: &Platform<'_>, foreign: &Plug) -> Result<()> {
     set_address(foreign, true)?;
+    create_workload(platform)?;
+    let (warning, mac) = (platform.wait_warning(WEB.0, WEB.1, "AddressInUse")?, foreign.host().mac());
+    ensure!(warning.contains(ADDRESS) && warning.contains(&mac), "the foreign host is {mac}: {warning}");
+    platform.wait_reason(WEB, ANNOUNCED, "Announced")?;
+    let addresses = platform.addresses(WEB.0, WEB.1)?;
+    ensure!(addresses == [NEXT_ADDRESS], "the Service has {addresses:?}");
+    let url = format!("http://{NEXT_ADDRESS}/");
+    until("a page from the Service", DEFAULT_TIMEOUT, || platform.lab.client().pod_behind(&url)).map(drop)
+}
+
+fn create_workload(platform: &Platform<'_>) -> Result<()> {
     let mut service = workload::service(WEB.0, WEB.1);
     service["metadata"]["annotations"]["lbstack.dev/address-pool"] = json!("conflict");
     let objects = [workload::namespace(WEB.0), workload::deployment(WEB.0, WEB.1, 3), service];
-    platform.lab.apply(&workload::manifest(&objects))?;
+    platform.lab.apply(&workload::manifest(&objects)).map(drop)
+}
+
+fn conflict_before_and_after_announcing(platform: &Platform<'_>, foreign: &Plug) -> Result<()> {
+    let mac = foreign.host().mac();
+    set_address(foreign, true)?;
+    create_workload(platform)?;
     let (status, message) = platform.wait_reason(WEB, ANNOUNCED, "AddressInUse")?;
     ensure!(status == "False" && message.contains(&mac), "the foreign host is {mac}: {status}, {message}");
     let warning = platform.wait_warning(WEB.0, WEB.1, "AddressInUse")?;

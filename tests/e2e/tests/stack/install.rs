@@ -32,8 +32,9 @@ fn deliver(platform: &Platform<'_>, lines: &str) -> Result<()> {
 
 fn remove(lab: &Lab) -> Result<()> {
     lab.kubectl(&["delete", "kustomization", "-n", flux::NAMESPACE, NAME, "--timeout=60s"])?;
+    definitions::delete(lab, "loadbalancerstacks.lbstack.dev")?;
     definitions::wait_ours_gone(lab)?;
-    lab.kubectl(&["wait", "--for=delete", "namespace", NAMESPACE, "--timeout=60s"]).map(drop)
+    lab.kubectl(&["delete", "namespace", NAMESPACE, "--ignore-not-found", "--timeout=60s"]).map(drop)
 }
 
 fn wait_ready_message(lab: &Lab, namespace: &str, stack: &str, words: &str) -> Result<()> {
@@ -83,6 +84,5 @@ fn upgrade(lab: &Lab) -> Result<()> {
     let after = lab.get_json(&["namespace", NAMESPACE])?;
     ensure!(after == before, "{before} became {after}");
     platform.wait_settled(DEFAULT_TIMEOUT)?;
-    // Flux created this namespace, so it still goes with lbstack.
     remove(lab)
 }

@@ -19,7 +19,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::reconcile_requests_change_only_the_annotation_and_last_handled_field", reconcile_requests),
     ("long::recreating_renaming_or_moving_the_stack_changes_no_announcement", stack_moved),
     (
-        "long::deleting_the_directory_removes_everything_and_reverting_restores_every_address",
+        "long::deleting_the_directory_keeps_the_ledger_and_reverting_restores_every_address",
         directory_deleted_and_restored,
     ),
 ];
@@ -180,7 +180,8 @@ fn wait_only(platform: &Platform<'_>, name: &str) -> Result<()> {
     })
 }
 
-/// Removes and restores all of lbstack twice, the second time with its objects in a different order.
+/// Prunes and restores lbstack twice. The second time, the CRD and the namespace are deleted too, and the objects return
+/// in a different order.
 fn directory_deleted_and_restored(lab: &Lab) -> Result<()> {
     let platform = crate::installed_by_flux(lab)?;
     lab.apply(&workload::manifest(&[workload::namespace("restored"), workload::deployment("restored", "c", 2)]))?;
@@ -196,7 +197,12 @@ fn directory_deleted_and_restored(lab: &Lab) -> Result<()> {
     let before = held()?;
     let children = children(&platform)?;
     for (order, away) in [(Order::AsCommitted, REVERT_DELAY), (Order::OneFileStackFirst, Duration::ZERO)] {
-        let deletion = remove_everything(&platform)?;
+        let deletion = prune(&platform)?;
+        if matches!(order, Order::OneFileStackFirst) {
+            definitions::delete(lab, "loadbalancerstacks.lbstack.dev")?;
+            definitions::wait_ours_gone(lab)?;
+            lab.remove_namespace(NAMESPACE)?;
+        }
         ensure!(held()? == before, "a Service lost its address when the stack was deleted");
         std::thread::sleep(away);
         bring_back(&platform, &deletion, order).with_context(|| format!("{order:?}"))?;
@@ -269,27 +275,30 @@ fn children(platform: &Platform<'_>) -> Result<(String, Vec<String>)> {
     Ok((platform.active_configuration()?.digest, ids))
 }
 
-/// Deletes the directory, waits until nothing of lbstack is left, and returns the commit.
-fn remove_everything(platform: &Platform<'_>) -> Result<String> {
+/// Deletes the directory, checks that Flux prunes the operator but not the ledger, and returns the commit.
+fn prune(platform: &Platform<'_>) -> Result<String> {
     let lab = platform.lab;
     let git = platform.gitops()?.git();
     // Flux treats a missing directory as an error and prunes nothing.
     let keep = format!("{DIRECTORY}/.keep");
     let deletion = git.commit("Remove the load balancer", &[(DIRECTORY, None), (&keep, Some(""))])?;
-    let began = Instant::now();
     platform.gitops()?.flux().reconcile_source(&deletion, DEFAULT_TIMEOUT)?;
-    definitions::wait_ours_gone(lab)?;
-    until("the namespace to be gone", DEFAULT_TIMEOUT, || {
-        let namespace = lab.kubectl(&["get", "namespace", NAMESPACE, "--ignore-not-found", "-o", "name"])?;
-        ensure!(namespace.trim().is_empty(), "still there: {namespace}");
+    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &deletion, DEFAULT_TIMEOUT)?;
+    until("the operator to be gone", DEFAULT_TIMEOUT, || {
+        let pods =
+            lab.kubectl(&["get", "pods", "-n", NAMESPACE, "-l", "lbstack.dev/component=operator", "-o", "name"])?;
+        ensure!(pods.trim().is_empty(), "still there: {pods}");
         Ok(())
     })?;
-    lab.log(format_args!("everything was removed within {} ms", began.elapsed().as_millis()));
+    for owner in [["namespace", NAMESPACE], ["crd", "loadbalancerstacks.lbstack.dev"]] {
+        ensure!(lab.get_json(&owner)?["metadata"]["deletionTimestamp"].is_null(), "Flux is deleting {owner:?}");
+    }
+    let ledger = lab.get_json(&["configmap", "-n", NAMESPACE, "lbstack-ledger"])?["data"].to_string();
+    ensure!(ledger.contains("restored/a "), "the ledger has {ledger}");
     let cluster = ["get", "clusterroles,clusterrolebindings,validatingadmissionpolicies", "-o", "name"];
     let left = lab.kubectl(&cluster)?;
     let left: Vec<_> = left.lines().filter(|name| name.contains("lbstack")).collect();
     ensure!(left.is_empty(), "left behind: {left:?}");
-    platform.gitops()?.flux().wait_ready(KUSTOMIZATION, &deletion, DEFAULT_TIMEOUT)?;
     Ok(deletion)
 }
 

@@ -53,6 +53,18 @@ fn in_use_is_read_from_the_condition() {
 }
 
 #[test]
+fn rank_of_a_local_service_is_read_for_each_address() {
+    let message = "192.0.2.1 from pool a, 2001:db8::1 from pool a; joined 2001:db8::1 as holder 2";
+    let status = json!({
+        "loadBalancer": {"ingress": [{"ip": "192.0.2.1"}, {"ip": "2001:db8::1"}]},
+        "conditions": [{"type": "lbstack.dev/Allocated", "message": message}],
+    });
+    let spec = json!({"type": "LoadBalancer", "externalTrafficPolicy": "Local"});
+    let facts = read_service(json!({"metadata": {"name": "x"}, "spec": spec, "status": status})).unwrap();
+    assert_eq!(*facts.ranks, [("2001:db8::1".parse().unwrap(), 2)]);
+}
+
+#[test]
 fn a_service_without_an_address_or_of_another_type_is_none() {
     let with = |type_: &str, ingress: Value| {
         read_service(json!({

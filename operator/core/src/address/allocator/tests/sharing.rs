@@ -239,7 +239,10 @@ fn services_of_different_namespaces_share_too() {
     world.put(sharing("green/web", 2, "k", &[tcp(443)]));
     world.run();
     assert_eq!(world.addresses("green/web"), ["192.0.2.0"]);
-    assert_eq!(world.message("green/web"), "192.0.2.0 from pool a; 192.0.2.0 is shared with blue/web");
+    assert_eq!(
+        world.message("green/web"),
+        "192.0.2.0 from pool a; 192.0.2.0 is shared with blue/web; joined 192.0.2.0 as holder 2"
+    );
 }
 
 #[test]
