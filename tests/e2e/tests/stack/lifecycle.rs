@@ -1,7 +1,7 @@
 //! The stack's lifecycle in git: repeated reconciles, renaming, moving, deletion and restoration.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use e2e::gitops::flux::Delivery;
