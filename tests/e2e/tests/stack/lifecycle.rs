@@ -201,7 +201,7 @@ fn directory_deleted_and_restored(lab: &Lab) -> Result<()> {
         if matches!(order, Order::OneFileStackFirst) {
             definitions::delete(lab, "loadbalancerstacks.lbstack.dev")?;
             definitions::wait_ours_gone(lab)?;
-            lab.remove_namespace(NAMESPACE)?;
+            lab.kubectl(&["delete", "namespace", NAMESPACE, "--timeout=60s"])?;
         }
         ensure!(held()? == before, "a Service lost its address when the stack was deleted");
         std::thread::sleep(away);
