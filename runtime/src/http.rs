@@ -1,7 +1,7 @@
 //! Serves `/metrics`, `/healthz` and `/readyz`.
 //!
 //! No response depends on the API server or contains a secret, so plain HTTP is the default. A [`Port`] can require
-//! TLS. A bind error names the port and the setting that changes it.
+//! TLS, and a handler can extract its client's address as `ConnectInfo<SocketAddr>`. A bind error names the port and the setting that changes it.
 
 use std::{
     io,
@@ -15,7 +15,7 @@ use axum::{
     extract::State,
     http::{StatusCode, header},
     response::{IntoResponse, Response},
-    serve::Listener,
+    serve::{Listener, ListenerExt as _},
 };
 use tokio::{net::TcpListener, time};
 use tokio_util::sync::CancellationToken;
@@ -148,7 +148,9 @@ async fn serve_on(
     endpoints: Endpoints,
     stop: CancellationToken,
 ) -> io::Result<()> {
-    let server = axum::serve(listener, endpoints.routes);
+    // axum passes on the address of a client only from its own listeners, of which `tap_io` makes one.
+    let routes = endpoints.routes.into_make_service_with_connect_info::<SocketAddr>();
+    let server = axum::serve(listener.tap_io(|_| {}), routes);
     let server = server.with_graceful_shutdown(stop.clone().cancelled_owned());
     let deadline = async {
         stop.cancelled().await;

@@ -56,8 +56,21 @@ pub struct Args {
     pub log: runtime::telemetry::LogArgs,
 }
 
+/// Whether a response on the metrics port names Services.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ServiceNames {
+    Shown,
+    Hidden,
+}
+
 impl Args {
     pub(crate) fn node(&self) -> NodeName {
         self.node_name.as_str().into()
+    }
+
+    /// What the metrics port may show to its clients. It is open on the host's network, so only the client certificate
+    /// of TLS keeps other hosts out.
+    pub(crate) fn service_names(&self) -> ServiceNames {
+        if self.metrics_tls_dir.is_some() { ServiceNames::Shown } else { ServiceNames::Hidden }
     }
 }

@@ -135,8 +135,9 @@ async fn speak(args: &Args) -> anyhow::Result<()> {
     // Reports.
     let writer = status_writer(args, client, &metrics).with_node_rules(rules).with_probe_results(probe_results);
     tasks.spawn(writer.run(own, decisions.clone(), bgp.reports.clone(), handed_over));
-    metrics::register_announcements(registry.registry(), decisions.clone(), bgp.reports.clone());
-    let endpoints = Endpoints::new(registry, health).with(status::http::router(decisions, bgp.reports.clone()));
+    metrics::register_announcements(registry.registry(), decisions.clone(), bgp.reports.clone(), args.service_names());
+    let announcements = status::http::router(decisions, bgp.reports.clone(), args.service_names());
+    let endpoints = Endpoints::new(registry, health).with(announcements);
     if args.metrics_port != 0 {
         let address = SocketAddr::new(args.metrics_address, args.metrics_port);
         let port = Port { address, setting: "spec.speakers.ports.metrics", tls_dir: args.metrics_tls_dir.clone() };

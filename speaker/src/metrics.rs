@@ -16,6 +16,7 @@ use prometheus_client::registry::Registry;
 use speaker_core::layer2::election::Outcome;
 use tokio::sync::watch;
 
+use crate::args::ServiceNames;
 use crate::bgp;
 use crate::bgp::advertiser::Reports;
 use crate::cluster::metrics::WatchMetrics;
@@ -51,31 +52,45 @@ impl Metrics {
 }
 
 /// Registers the gauges of announced and withheld addresses.
-pub(crate) fn register_announcements(registry: &mut Registry, layer2: watch::Receiver<Arc<Decision>>, bgp: Reports) {
-    registry.register_collector(Box::new(AnnouncementsCollector(layer2, bgp)));
+pub(crate) fn register_announcements(
+    registry: &mut Registry,
+    layer2: watch::Receiver<Arc<Decision>>,
+    bgp: Reports,
+    names: ServiceNames,
+) {
+    registry.register_collector(Box::new(AnnouncementsCollector { layer2, bgp, names }));
 }
 
 #[derive(Debug)]
-struct AnnouncementsCollector(watch::Receiver<Arc<Decision>>, Reports);
+struct AnnouncementsCollector {
+    layer2: watch::Receiver<Arc<Decision>>,
+    bgp: Reports,
+    names: ServiceNames,
+}
 
 impl Collector for AnnouncementsCollector {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
-        let decision = Arc::clone(&self.0.borrow());
-        let help = "1 for each Service, address and protocol that this node announces";
+        let decision = Arc::clone(&self.layer2.borrow());
+        let help = "1 for each address and protocol that this node announces; with TLS, for each of its Services";
         let mut announced = encoder.encode_descriptor("speaker_announced", help, None, MetricType::Gauge)?;
-        let report = self.1.borrow().clone().unwrap_or_default();
+        let report = self.bgp.borrow().clone().unwrap_or_default();
         let layer2 =
             decision.announcements.addresses.iter().filter(|(_, it)| matches!(it.outcome, Outcome::Announce { .. }));
         let layer2 = layer2.map(|(address, entry)| (Protocol::Layer2, address, &entry.services));
         let bgp = report.announced().map(|route| (Protocol::Bgp, &route.address, &route.services));
         for (protocol, address, services) in layer2.chain(bgp) {
+            let labels = [
+                ("protocol", protocol.as_str().to_owned()),
+                ("node", decision.node.to_string()),
+                ("ip", address.to_string()),
+            ];
+            if self.names == ServiceNames::Hidden {
+                ConstGauge::new(1_i64).encode(announced.encode_family(&labels)?)?;
+                continue;
+            }
+
             for service in services {
-                let labels = [
-                    ("service", service.to_string()),
-                    ("protocol", protocol.as_str().to_owned()),
-                    ("node", decision.node.to_string()),
-                    ("ip", address.to_string()),
-                ];
+                let labels = [&[("service", service.to_string())][..], &labels].concat();
                 ConstGauge::new(1_i64).encode(announced.encode_family(&labels)?)?;
             }
         }

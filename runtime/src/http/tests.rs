@@ -1,5 +1,6 @@
 use std::{io, net::SocketAddr, time::Duration};
 
+use axum::extract::ConnectInfo;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -46,6 +47,13 @@ async fn metrics_are_openmetrics_text_and_a_component_may_add_routes() {
     assert!(head.contains("application/openmetrics-text"), "{head}");
     assert!(body.contains("lbstack_build_info{component=\"operator\""), "{body}");
     assert_eq!(get(server, "/withheld").await.1, "none");
+}
+
+#[tokio::test]
+async fn a_route_learns_the_address_of_its_client() {
+    let client = async |ConnectInfo(client): ConnectInfo<SocketAddr>| client.ip().to_string();
+    let server = start(Health::new(Readiness::of([]).0), Router::new().route("/client", routing::get(client))).await;
+    assert_eq!(get(server, "/client").await.1, "127.0.0.1");
 }
 
 #[tokio::test]

@@ -25,7 +25,8 @@ fn generated_docs_list_every_metric() {
         let services = [ServiceName::new("web", "shop")].into();
         decision.insert(address, AddressDecision { services, owner: None, outcome });
     }
-    register_announcements(process.registry(), watch::channel(Arc::new(decision)).1, watch::channel(None).1);
+    let decisions = watch::channel(Arc::new(decision)).1;
+    register_announcements(process.registry(), decisions, watch::channel(None).1, ServiceNames::Shown);
     metrics.watch.failed("Service");
     metrics.watch.updates("Service").inc();
     metrics.layer2.sent(address, FrameKind::Reply, true);
@@ -61,9 +62,9 @@ fn every_reason_to_drop_a_frame_has_its_counter_from_the_start() {
     }
 }
 
-#[test]
-fn announced_addresses_are_shown_per_service_and_withheld_ones_per_reason() {
-    let world = World::new();
+/// A node that announces one address of two Services, and withholds another.
+fn announcing(names: ServiceNames) -> World {
+    let world = World::with(names);
     let mut decision = Decision::nothing("a".into());
     let entry = |outcome| AddressDecision {
         services: [ServiceName::new("web", "shop"), ServiceName::new("web", "cart")].into(),
@@ -75,6 +76,21 @@ fn announced_addresses_are_shown_per_service_and_withheld_ones_per_reason() {
     let off = Outcome::Withheld(Withheld::NoEndpoints);
     decision.insert("192.0.2.2".parse().unwrap(), entry(off));
     world.decisions.send_replace(Arc::new(decision));
+    world
+}
+
+#[test]
+fn without_tls_a_shared_address_has_one_series_and_no_service_is_named() {
+    let world = announcing(ServiceNames::Hidden);
+    world.expect("speaker_announced{protocol=\"layer2\",node=\"a\",ip=\"192.0.2.1\"} 1");
+    let text = world.text();
+    assert_eq!(text.matches("speaker_announced{").count(), 1, "{text}");
+    assert!(["web", "shop", "cart"].iter().all(|name| !text.contains(name)), "{text}");
+}
+
+#[test]
+fn announced_addresses_are_shown_per_service_and_withheld_ones_per_reason() {
+    let world = announcing(ServiceNames::Shown);
     for service in ["web/shop", "web/cart"] {
         let labels = format!("service=\"{service}\",protocol=\"layer2\",node=\"a\",ip=\"192.0.2.1\"");
         world.expect(&format!("speaker_announced{{{labels}}} 1"));
@@ -131,10 +147,14 @@ struct World {
 
 impl World {
     fn new() -> Self {
+        Self::with(ServiceNames::Hidden)
+    }
+
+    fn with(names: ServiceNames) -> Self {
         let mut registry = Registry::default();
         let (decisions, decided) = watch::channel(Arc::new(Decision::nothing("a".into())));
         let metrics = Metrics::new(&mut registry, "a");
-        register_announcements(&mut registry, decided, watch::channel(None).1);
+        register_announcements(&mut registry, decided, watch::channel(None).1, names);
         Self { registry, metrics, decisions }
     }
 

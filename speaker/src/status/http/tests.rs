@@ -19,8 +19,10 @@ fn every_address_has_a_line_with_outcome_owner_interfaces_and_services() {
     add("192.0.2.2", Some("a"), on(true));
     add("192.0.2.3", Some("b"), Outcome::Withheld(Withheld::NotOwner));
     add("192.0.2.4", None, Outcome::Withheld(Withheld::NoEndpoints));
+    let hidden = table(&decision, ServiceNames::Hidden);
+    assert!(hidden.contains("192.0.2.1\tAnnounced\ta\teth0,eth1\t(hidden)\n") && !hidden.contains("web"), "{hidden}");
     assert_eq!(
-        table(&decision),
+        table(&decision, ServiceNames::Shown),
         "ADDRESS\tVERDICT\tOWNER\tINTERFACES\tSERVICES\n\
          192.0.2.1\tAnnounced\ta\teth0,eth1\tweb/shop,web/cart\n\
          192.0.2.2\tAnnounced (OffSubnet)\ta\teth0,eth1\tweb/shop,web/cart\n\
@@ -40,5 +42,17 @@ fn an_address_of_bgp_has_a_line_with_its_peers() {
         is_leading: true,
     };
     let report = Report { addresses: [(decision.address, decision)].into(), ..Report::default() };
-    assert_eq!(bgp_rows(&report), "192.0.2.1\tAnnounced (BGP)\t-\tleft,right\tweb/shop\n");
+    assert_eq!(bgp_rows(&report, ServiceNames::Hidden), "192.0.2.1\tAnnounced (BGP)\t-\tleft,right\t(hidden)\n");
+    assert_eq!(bgp_rows(&report, ServiceNames::Shown), "192.0.2.1\tAnnounced (BGP)\t-\tleft,right\tweb/shop\n");
+}
+
+#[test]
+fn without_tls_only_a_client_on_loopback_gets_names() {
+    let shows = |client: &str, of_port| names_for(client.parse().unwrap(), of_port) == ServiceNames::Shown;
+    for client in ["127.0.0.1", "::1", "::ffff:127.0.0.1"] {
+        assert!(shows(client, ServiceNames::Hidden), "{client}");
+    }
+    for client in ["192.0.2.7", "::ffff:192.0.2.7", "2001:db8::7", "fe80::1"] {
+        assert!(!shows(client, ServiceNames::Hidden) && shows(client, ServiceNames::Shown), "{client}");
+    }
 }

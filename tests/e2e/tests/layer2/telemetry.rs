@@ -68,7 +68,20 @@ fn metrics_and_health(lab: &Lab) -> Result<()> {
             ensure!(value(&metrics, family, &ip) > Some(0.0), "{family} of {address}:\n{metrics}");
         }
         Ok(())
-    })
+    })?;
+    only_the_node_itself_gets_names(lab, &owner, &address)
+}
+
+fn only_the_node_itself_gets_names(lab: &Lab, owner: &str, address: &str) -> Result<()> {
+    let node = lab.node(owner)?;
+    let name = format!("{}/", served::NAMESPACE);
+    for path in ["metrics", "announcements"] {
+        let text = lab.client().curl(&format!("http://{}:7947/{path}", node.host().ipv4()))?;
+        ensure!(text.contains(address) && !text.contains(&name), "a host of the segment gets this /{path}:\n{text}");
+    }
+    let table = node.netns()?.run("curl", &["-fsS", "--noproxy", "*", "http://127.0.0.1:7947/announcements"])?;
+    ensure!(table.contains(&name), "the node itself gets no names:\n{table}");
+    Ok(())
 }
 
 /// Checks that both replicas are healthy and that the leader exports the pool metrics.

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use e2e::cluster::pki::{Authority, Pair};
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
+use e2e::platform::served::Served;
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, spec};
 use e2e::system::command;
 use e2e::system::tools::repository;
@@ -50,6 +51,13 @@ fn scrapes(lab: &Lab) -> Result<()> {
         let targets = prometheus.query("lbstack_build_info", &["instance"])?;
         ensure!(targets.len() == lab.all_nodes().len() + 2, "{:?}", prometheus.query("up", &["instance"])?);
         Ok(targets)
+    })?;
+
+    let served = Served::dual_stack(&platform)?;
+    until("the name of the Service", DEFAULT_TIMEOUT, || {
+        let series = format!("lbstack_speaker_announced{{ip=\"{}\", service!=\"\"}}", served.address());
+        ensure!(!prometheus.query(&series, &["service"])?.is_empty(), "{series} is missing");
+        Ok(())
     })?;
 
     let ensure_refused = |url: String, expected: &[&str]| -> Result<()> {
