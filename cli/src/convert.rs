@@ -13,7 +13,7 @@ use serde_json::Value;
 use self::draft::Draft;
 use self::files::Input;
 use self::notes::Notes;
-pub(crate) use self::notes::Severity;
+pub(crate) use self::notes::{Severity, names_secret};
 use self::source::Object;
 use crate::cluster::connection::Cluster;
 use crate::output;
@@ -36,7 +36,7 @@ mod openelb;
 mod password;
 mod placement;
 mod purelb;
-mod render;
+pub(crate) mod render;
 mod selector;
 mod services;
 mod source;
@@ -188,9 +188,7 @@ fn warn_if_overlooked(object: &Object) {
 /// Validates the stack, and returns it with its variables at their defaults if it is valid and complete.
 fn check(stack: &Value, notes: &Notes) -> Option<Value> {
     let stack = Vars::default().apply(Document::new("result", stack.clone()));
-    let (stack, mut unset) = (stack.document.value, stack.variables);
-    // Text that looks like a variable may be part of the password.
-    unset.retain(|variable| !variable.field.ends_with(".password"));
+    let (stack, unset) = (stack.document.value, stack.variables);
     if !unset.is_empty() {
         let names: BTreeSet<_> = unset.iter().map(|variable| format!("${{{}}}", variable.name)).collect();
         notes.warn(format!(

@@ -2,4 +2,5 @@
 
 pub(crate) mod flux;
 pub(crate) mod manifests;
+mod passwords;
 pub(crate) mod proposal;

@@ -3,6 +3,7 @@
 pub(crate) mod desired;
 pub(crate) mod finding;
 pub(crate) mod kinds;
+pub(crate) mod passwords;
 pub(crate) mod read;
 pub(crate) mod schema;
 pub(crate) mod services;

@@ -58,7 +58,12 @@ fn kube_vip_without_services_becomes_a_stack_without_pools() {
     assert_eq!(run.code, 0, "{}", run.stderr);
     let spec = serde_yaml::from_str::<Value>(&run.stdout).unwrap()["spec"].take();
     assert_eq!((&spec["apiServer"], &spec["pools"]), (&json!({"addresses": ["192.0.2.240"]}), &Value::Null));
-    assert!(run.stderr.contains("kubeadm's controlPlaneEndpoint"), "{}", run.stderr);
+    assert_eq!(spec["nodeRules"], true);
+    assert!(
+        run.stderr.contains("kubeadm's controlPlaneEndpoint") && run.stderr.contains("--node-rules"),
+        "{}",
+        run.stderr
+    );
 }
 
 #[test]
@@ -66,7 +71,7 @@ fn control_plane_address_by_name_or_dhcp_is_left_out_with_a_warning() {
     for address in ["api.example.com", "0.0.0.0", ""] {
         let run = convert(&format!("{POOL}---\n{}", KUBE_VIP.replace("VIP", address)));
         assert_eq!(run.code, 0, "{}", run.stderr);
-        assert!(!run.stdout.contains("apiServer"), "{}", run.stdout);
+        assert!(!run.stdout.contains("apiServer") && !run.stdout.contains("nodeRules"), "{}", run.stdout);
         assert!(run.stderr.contains(&format!("\"{address}\" is not a fixed IP address")), "{}", run.stderr);
     }
 }
@@ -104,9 +109,17 @@ fn check_case(case: &Path) {
     for text in list(&expect["must_warn"]) {
         assert!(has(text), "no warning has {text}:\n{stderr}");
     }
-    let passwords = list(&spec["bgpPeers"]).iter().filter_map(|peer| peer.get("password"));
-    for text in list(&expect["must_not_warn"]).iter().chain(passwords) {
+    for text in list(&expect["must_not_warn"]) {
         assert!(!has(text), "a warning has {text}:\n{stderr}");
+    }
+    for password in ["hidden-word", "made-up"] {
+        assert!(!stdout.contains(password) && !stderr.contains(password), "a password is in\n{stdout}{stderr}");
+    }
+    for peer in list(&spec["bgpPeers"]) {
+        assert_eq!(peer.get("password"), None);
+        if let Some(name) = peer["passwordSecret"]["name"].as_str() {
+            assert!(stderr.contains(&format!("kubectl create secret generic {name} -n lbstack-system")), "{stderr}");
+        }
     }
 }
 
@@ -316,14 +329,88 @@ fn bad_input_is_an_error_that_shows_no_password() {
 }
 
 #[test]
-fn password_that_yaml_reads_as_a_number_gets_a_warning() {
-    let run = convert("peers: [{peer-address: 192.0.2.1, my-asn: 1, peer-asn: 1, password: 987654}]");
-    assert!(run.stdout.contains("password: \"987654\""), "{}", run.stdout);
-    assert!(
-        run.stderr.contains("password: (hidden): has no quotes") && !run.stderr.contains("987654"),
-        "{}",
-        run.stderr
-    );
+fn peers_share_a_secret_only_if_they_share_a_password() {
+    let peer = |number: u8, fields: &str| {
+        format!(
+            "---\napiVersion: metallb.io/v1beta2\nkind: BGPPeer\nmetadata: {{name: r{number}}}\n\
+             spec: {{myASN: 1, peerASN: 1, peerAddress: 192.0.2.{number}, {fields}}}\n"
+        )
+    };
+    let peers = [
+        peer(1, "password: hunter2"),
+        peer(2, "password: 987654"),
+        peer(3, "password: hunter2"),
+        peer(4, "passwordSecret: {name: bgp-password-1}"),
+        peer(5, "password: '${PASSWORD:=hunter3}'"),
+    ];
+    let Run { code, stdout, stderr } = convert(&format!("{POOL}{}", peers.concat()));
+    assert_eq!(code, 0, "{stderr}");
+    let spec = serde_yaml::from_str::<Value>(&stdout).unwrap()["spec"].take();
+    let secrets: Vec<_> = list(&spec["bgpPeers"]).iter().map(|peer| peer["passwordSecret"]["name"].clone()).collect();
+    assert_eq!(secrets, ["-2", "-3", "-2", "", "-4"].map(|suffix| format!("bgp-password-1{suffix}")));
+    assert!(stderr.contains("the password of peers r1, r3 is left out; create Secret bgp-password-1-2 "), "{stderr}");
+    assert!(["hunter", "987654"].iter().all(|it| !stdout.contains(it) && !stderr.contains(it)), "{stdout}{stderr}");
+}
+
+#[test]
+fn password_that_kube_vip_takes_from_a_secret_becomes_a_secret() {
+    let env = "[{name: bgp_peeraddress, value: 192.0.2.1}, {name: bgp_peeras, value: '2'}, \
+               {name: bgp_peerpass, valueFrom: {secretKeyRef: {name: bgp, key: md5}}}]";
+    let run =
+        convert(&KUBE_VIP.replace("--arp, --address=VIP]", &format!("--bgp, --address=192.0.2.240], env: {env}")));
+    let spec = serde_yaml::from_str::<Value>(&run.stdout).unwrap()["spec"].take();
+    assert_eq!((run.code, &spec["bgpPeers"][0]["passwordSecret"]), (0, &json!({"name": "bgp-password-2"})));
+    assert!(run.stderr.contains("kubectl create secret generic bgp-password-2 "), "{}", run.stderr);
+}
+
+#[test]
+fn password_in_a_mistyped_or_unconverted_place_is_not_printed() {
+    let peer = |spec: &str| {
+        format!(
+            "apiVersion: metallb.io/v1beta2\nkind: BGPPeer\nmetadata: {{name: r}}\nspec:\n  myASN: 1\n  peerASN: 2\n  {spec}"
+        )
+    };
+    let kube_vip = |container: &str| {
+        format!(
+            "apiVersion: v1\nkind: Pod\nmetadata: {{name: v}}\nspec: {{containers: [{{name: kube-vip, {container}}}]}}"
+        )
+    };
+    let values = |env: &str| format!("env: {{bgp_enable: true, {env}}}");
+    let release = |fields: &str| {
+        format!(
+            "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: v}}\n\
+             spec: {{chart: {{spec: {{chart: kube-vip}}}}, {fields}}}"
+        )
+    };
+    for input in [
+        peer("peerAddress: 192.0.2.1\n    password:hunter2"),
+        peer("pasword: hunter2"),
+        peer("password: *hunter2"),
+        peer("password: !hunter2!x y"),
+        peer("password: 'hunter2"),
+        peer("password: \"\\hunter2\""),
+        peer("password: [hunter2]"),
+        peer("password: hunter2\n  password: hunter2\n  passwordSecret: {name: own}"),
+        peer("password hunter2: x"),
+        peer("extra: {password:hunter2}"),
+        peer("extra: {password: x,hunter2}"),
+        peer("extra: [--password, hunter2]"),
+        kube_vip("args: [--services, --bgp, --peerPass, hunter2, --bgppeers, '192.0.2.1:2:hunter2:false']"),
+        kube_vip("args: [--services, --bgp, --peerPass, -hunter2]"),
+        kube_vip("args: [--services, --bgp, '--peerPass hunter2']"),
+        values("bgp_peer: '192.0.2.1:2:hunter2:false'"),
+        values("bgp_peeraddress: '[2001:db8::1]:2:hunter2'"),
+        values("bgp_peers: '192.0.2.1:2:x,hunter2:1.2:false'"),
+        release(
+            "postRenderers: [{kustomize: {patchesJson6902: [{patch: [{op: add, path: /env/3, value: hunter2}]}]}}]",
+        ),
+        release(
+            r#"postRenderers: [{kustomize: {patches: [{patch: '[{"op": "add", "path": "/env/3", "value": "hunter2"}]'}]}}]"#,
+        ),
+    ] {
+        let Run { stdout, stderr, .. } = convert(&format!("{POOL}---\n{input}\n"));
+        assert!(!stderr.is_empty() && !format!("{stdout}{stderr}").contains("unter2"), "{input}\n{stdout}{stderr}");
+    }
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! The stack while the converters fill it. It applies the rules that hold for all products: names are valid and unique,
-//! pools do not overlap, defaults are left out, and a pool that was silent stays silent.
+//! pools do not overlap, defaults and passwords are left out, and a pool that was silent stays silent.
 //!
 //! Entries are JSON values and not the types of `crds`, because a `${VAR}` may appear in place of a number.
 
@@ -15,6 +15,7 @@ use super::addresses::Addresses;
 use super::notes::{Notes, announces_more};
 use super::source::{Field, is_empty};
 use crate::cluster::installation::DEFAULT_NAMESPACE;
+use crate::repository::passwords;
 
 const NAME: &str = "lbstack";
 
@@ -229,6 +230,9 @@ impl Draft {
         self.silence_unadvertised_pools();
         self.omit_lists_of_all_pools();
         self.check_peers();
+        for advice in passwords::move_to_secrets(&mut self.spec, DEFAULT_NAMESPACE) {
+            self.notes.warn(advice);
+        }
         if self.pools.is_empty() && self.spec["apiServer"].is_null() {
             self.notes.error("the input has no pools; pass the files that define them, or add spec.pools".to_owned());
         }

@@ -261,6 +261,10 @@ fn api_server(instances: &[Instance], draft: &mut Draft) {
             announce(instance, &[], draft);
         }
     }
+    // kube-vip needs no running cluster to hold the address, so the cluster may have come to depend on it.
+    if !all.is_empty() {
+        draft.set("nodeRules", true.into());
+    }
     draft.set("apiServer.addresses", all.into());
 }
 
@@ -288,7 +292,8 @@ fn control_plane_addresses(instance: &Instance) -> Option<Vec<String>> {
     }
     switch.warn(&format!(
         "the API server's address {text} becomes spec.apiServer, which lbstack announces once kube-vip is removed; \
-         {COLD_START}"
+         {COLD_START}, so the stack turns that on; the chart grants the speakers NET_ADMIN for it, and `lbstack manifests` \
+         needs --node-rules"
     ));
     Some(addresses)
 }
@@ -359,7 +364,7 @@ fn peers(instance: &Instance, draft: &mut Draft) {
         draft.add_unnamed_peer(peer);
     }
     let list = env.get("bgp_peers");
-    let text = list.text().unwrap_or_default();
+    let text = list.exact_text().unwrap_or_default();
     for (index, entry) in split(&text, ',').into_iter().map(str::trim).enumerate().filter(|(_, e)| !e.is_empty()) {
         match listed_peer(&list, entry, common.clone(), draft) {
             Some(peer) => drop(draft.add_unnamed_peer(peer)),
@@ -379,6 +384,10 @@ fn listed_peer(origin: &Field<'_>, entry: &str, mut peer: Value, draft: &mut Dra
     let parts = split(unnumbered.unwrap_or(entry), ':');
     let part = |index: usize| parts.get(index).copied().unwrap_or_default();
     let place = part(0).trim_matches(['[', ']']);
+    // After a comma in a password, the entry is the rest of that password.
+    if unnumbered.is_none() && place.parse::<IpAddr>().is_err() && !place.contains("${") {
+        return None;
+    }
     if let Some(problem) = resolved::asn::dotted_error(part(1)) {
         origin.error(&format!("{} {problem}", part(1)));
     }
@@ -386,7 +395,7 @@ fn listed_peer(origin: &Field<'_>, entry: &str, mut peer: Value, draft: &mut Dra
     if unnumbered.is_some() {
         peer["interface"] = place.into();
         peer["dynamicASN"] = peer["peerASN"].is_null().then_some("external").into();
-    } else if !peer["peerASN"].is_null() && (place.parse::<IpAddr>().is_ok() || place.contains("${")) {
+    } else if !peer["peerASN"].is_null() {
         peer["peerAddress"] = place.into();
     } else {
         return None;

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -9,13 +10,15 @@ use gitops::tree::absolute;
 use gitops::yaml::{Document, Place};
 use serde_json::Value;
 
+use super::source::split;
 use crate::output::list;
+use crate::repository::passwords::{first_word, is_assigned_in};
 
 pub(super) const FROM_CLUSTER: &str = "run `lbstack convert --from-cluster`, which reads what is installed";
 
-/// The end of every warning about an address of the API server.
-pub(super) const COLD_START: &str = "if the cluster itself uses it, as kubeadm's controlPlaneEndpoint or Cilium's \
-    k8sServiceHost, set spec.nodeRules as docs/reference/node-rules.md describes, or the cluster cannot start after a power failure";
+/// The reason for `nodeRules` beside an address of the API server.
+pub(super) const COLD_START: &str = "without spec.nodeRules, a cluster that itself uses the address, as kubeadm's \
+    controlPlaneEndpoint or Cilium's k8sServiceHost, cannot start after a power failure";
 
 /// Longer values are cut in messages.
 const LONGEST_VALUE: usize = 160;
@@ -85,9 +88,27 @@ impl Notes {
 }
 
 /// Whether the value under this key may be a password.
-pub(super) fn names_secret(key: &str) -> bool {
+pub(crate) fn names_secret(key: &str) -> bool {
     let key = key.to_lowercase().replace("passive", "");
     SECRET_WORDS.iter().any(|word| key.contains(word))
+}
+
+/// The part of a key that a message may show.
+pub(super) fn show_key(key: &str) -> String {
+    let word = first_word(key);
+    if word != key && names_secret(word) { format!("{word}...") } else { key.to_owned() }
+}
+
+/// Whether a password has slipped into the value of another field: by a wrong indentation, or as part of kube-vip's
+/// `address:AS:password`.
+pub(super) fn has_stray_password(text: &str) -> bool {
+    let is_peer_with_password = |entry: &str| match split(entry.trim(), ':')[..] {
+        [address, _asn, password, ..] => {
+            address.trim_matches(['[', ']']).parse::<IpAddr>().is_ok() && !password.is_empty()
+        }
+        _ => false,
+    };
+    is_assigned_in(text) || split(text, ',').into_iter().any(is_peer_with_password)
 }
 
 /// A value on one line.
@@ -101,23 +122,35 @@ pub(super) fn show(value: &Value, is_secret: bool) -> String {
 
 fn flatten(value: &Value, is_secret: bool) -> String {
     match value {
-        Value::Array(items) => format!("[{}]", list(items.iter().map(|item| flatten(item, is_secret)))),
+        Value::Array(items) => {
+            // On a command line, a password follows its flag.
+            let is_secret_flag = |item: &Value| item.as_str().is_some_and(|it| it.starts_with('-') && names_secret(it));
+            let is_secret = is_secret || items.iter().any(is_secret_flag);
+            format!("[{}]", list(items.iter().map(|item| flatten(item, is_secret))))
+        }
         // YAML reads an unquoted password in braces as a key.
         Value::Object(_) if is_secret => HIDDEN.to_owned(),
         Value::Object(map) => {
             // An environment variable has its key in `name`.
             let is_secret = value["name"].as_str().is_some_and(names_secret);
-            let entry =
-                |(key, value): (&String, &Value)| format!("{key}: {}", flatten(value, is_secret || names_secret(key)));
-            format!("{{{}}}", list(map.iter().map(entry)))
+            let entry = |(key, value): (&String, &Value)| {
+                // A JSON patch may set a password by its position in a list.
+                let is_patched = key == "value" && map.contains_key("op");
+                format!("{}: {}", show_key(key), flatten(value, is_secret || is_patched || names_secret(key)))
+            };
+            // In braces, the part of an unquoted password after a comma becomes a key without a value.
+            format!("{{{}}}", list(map.iter().filter(|(_, value)| !value.is_null()).map(entry)))
         }
         Value::Null => "null".to_owned(),
         Value::Bool(_) | Value::Number(_) | Value::String(_) if is_secret => HIDDEN.to_owned(),
-        // Embedded files and command lines may hold a password anywhere.
-        Value::String(text) if text.contains('\n') || text.contains([' ', '=', ':']) && names_secret(text) => {
-            HIDDEN.to_owned()
-        }
+        Value::String(text) if may_hold_password(text) => HIDDEN.to_owned(),
         Value::String(text) => format!("\"{text}\""),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
     }
+}
+
+/// Embedded files, patches and command lines may hold a password anywhere.
+fn may_hold_password(text: &str) -> bool {
+    let is_document = text.contains('\n') || text.starts_with(['[', '{', '-']) && text.contains("value");
+    is_document || text.contains([' ', '=', ':']) && names_secret(text) || has_stray_password(text)
 }

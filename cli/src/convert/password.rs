@@ -3,34 +3,20 @@
 use serde_json::{Value, json};
 
 use super::source::Field;
+use crate::cluster::installation::DEFAULT_NAMESPACE;
+use crate::repository::passwords::how_to_create;
 
-/// Name of the Secret that replaces an encrypted password, followed by the peer's AS number.
-const SECRET_PREFIX: &str = "bgp-password";
-
-/// Copies a cleartext password into `peer`. Ciphertext is not a password, so it becomes a Secret's name.
+/// Copies a password or its ciphertext into `peer`. [`Draft::finish`](super::Draft::finish) replaces it by a Secret's name.
 pub(super) fn copy(password: &Field<'_>, peer: &mut Value) {
-    if password.is_encrypted() {
-        let name = peer["peerASN"].as_i64().map_or(SECRET_PREFIX.to_owned(), |asn| format!("{SECRET_PREFIX}-{asn}"));
-        refer(password, &name, peer);
-        return;
-    }
-    peer["password"] = password.exact_text().into();
-    // YAML reads `0123` as 83 and `yes` as true, and the spelling is lost.
-    if password.value.is_number() || password.value.is_boolean() {
-        password.warn("has no quotes, so YAML may have changed it; compare the stack's password with the router's");
-    }
+    peer["password"] = if password.is_encrypted() { password.take() } else { password.exact_text().into() };
 }
 
 /// Copies the name of a password's Secret into `peer`.
 pub(super) fn copy_secret(name: &Field<'_>, peer: &mut Value) {
-    if let Some(text) = name.text() {
-        refer(name, &text, peer);
+    let Some(text) = name.text() else { return };
+    if !peer["password"].is_null() {
+        name.warn("the peer also has a password of its own, which is left out; check which one the router has");
     }
-}
-
-fn refer(origin: &Field<'_>, name: &str, peer: &mut Value) {
-    peer["passwordSecret"] = json!({"name": name});
-    origin.warn(&format!(
-        "create Secret {name} in lbstack's namespace, with type kubernetes.io/basic-auth and the key `password`"
-    ));
+    name.warn(&how_to_create(&text, DEFAULT_NAMESPACE));
+    peer["passwordSecret"] = json!({"name": text});
 }

@@ -1,6 +1,5 @@
 //! Writes the stack as YAML for a person to review and commit.
 
-use gitops::substitute::has_variable;
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
 
@@ -26,32 +25,25 @@ const KEY_ORDER: [&str; 18] = [
     "matchLabels",
 ];
 
-pub(super) fn yaml(stack: &Value) -> anyhow::Result<String> {
+pub(crate) fn yaml(stack: &Value) -> anyhow::Result<String> {
     // A folded string could split a `${VAR}`.
     let options = serde_yaml::ser_options! { prefer_block_scalars: false, compact_list_indent: false };
-    Ok(serde_yaml::to_string_with_options(&Ordered { key: "", value: stack }, options)?)
+    Ok(serde_yaml::to_string_with_options(&Ordered(stack), options)?)
 }
 
-/// A value and its key.
-struct Ordered<'a> {
-    key: &'a str,
-    value: &'a Value,
-}
+struct Ordered<'a>(&'a Value);
 
 impl Serialize for Ordered<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.value {
+        match self.0 {
             Value::Object(map) => {
-                let mut entries: Vec<_> = map.iter().map(|(key, value)| (key, Ordered { key, value })).collect();
+                let mut entries: Vec<_> = map.iter().map(|(key, value)| (key, Ordered(value))).collect();
                 entries.sort_by_key(|(key, _)| KEY_ORDER.iter().position(|first| first == key).unwrap_or(usize::MAX));
                 serializer.collect_map(entries)
             }
-            Value::Array(items) => serializer.collect_seq(items.iter().map(|value| Ordered { key: self.key, value })),
-            // Other variables stay without quotes, so that they can become numbers. A password must stay a string.
-            Value::String(text) if self.key == "password" && has_variable(text) => {
-                serde_yaml::DoubleQuoted(text).serialize(serializer)
-            }
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => self.value.serialize(serializer),
+            Value::Array(items) => serializer.collect_seq(items.iter().map(Ordered)),
+            // Variables stay without quotes, so that they can become numbers.
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => self.0.serialize(serializer),
         }
     }
 }

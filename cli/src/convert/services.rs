@@ -151,7 +151,7 @@ fn warn_of_api_server(service: &Object) {
     let is_built_in = service.name() == "kubernetes" && service.document.namespace().is_none_or(|it| it == "default");
     if selects_pods || is_built_in {
         service.warn(&format!(
-            "it exposes the API server; move its address to spec.apiServer as docs/recipes/api-server-vip.md describes; {COLD_START}"
+            "it exposes the API server; move its address to spec.apiServer, with node rules, as docs/recipes/api-server-vip.md describes; {COLD_START}"
         ));
     }
 }

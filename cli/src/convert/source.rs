@@ -111,7 +111,7 @@ impl Object {
     /// Warns about every field that no converter read, and about duplicate keys.
     pub(super) fn report_unread(&self) {
         for (key, line) in &self.document.duplicate_keys {
-            let place = Place { line: *line, ..self.document.place() };
+            let (place, key) = (Place { line: *line, ..self.document.place() }, notes::show_key(key));
             self.notes.warn(format!("{place}: {}: {key}: the key appears twice; the last value is used", self.title));
         }
         self.root().unread().iter().for_each(|field| field.warn(NOT_CONVERTED));
@@ -135,7 +135,7 @@ pub(super) struct Field<'a> {
 
 impl<'a> Field<'a> {
     pub(super) fn get(&self, key: &str) -> Self {
-        let path = field::join(&self.path, key);
+        let path = field::join(&self.path, &notes::show_key(key));
         let is_secret = self.is_secret || notes::names_secret(key);
         Self { object: self.object, path, value: &self.value[key], is_secret }
     }
@@ -212,9 +212,14 @@ impl<'a> Field<'a> {
         self.value.clone()
     }
 
-    /// A scalar as text, without surrounding spaces.
+    /// A scalar as text, without surrounding spaces. The stack and the messages may show it.
     pub(super) fn text(&self) -> Option<String> {
-        self.exact_text().map(|text| text.trim().to_owned()).filter(|text| !text.is_empty())
+        let text = self.exact_text()?;
+        if notes::has_stray_password(&text) {
+            self.error("seems to contain a password; move that to its own field");
+            return None;
+        }
+        Some(text.trim().to_owned()).filter(|text| !text.is_empty())
     }
 
     pub(super) fn exact_text(&self) -> Option<String> {

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::notes::names_secret;
 use super::source::{Field, Object};
 
 /// The pod spec of a DaemonSet, Deployment or Pod, and its container with this name or image.
@@ -26,6 +27,10 @@ pub(super) fn environment(container: &Field<'_>) -> Value {
     let variables = container.get("env").items().into_iter().filter_map(|variable| {
         let (name, source) = (variable.get("name"), variable.get("valueFrom"));
         let key = name.text()?;
+        // kube-vip's password is never copied, so its source can stand for it.
+        if key == "bgp_peerpass" && source.is_set() {
+            return Some((key, source.take().to_string().into()));
+        }
         if source.is_set() && !source.get("fieldRef").is_set() {
             name.warn("the value comes from another object and is left out; add it to the stack by hand");
         }
@@ -36,13 +41,16 @@ pub(super) fn environment(container: &Field<'_>) -> Value {
 
 /// A container's `--flag=value`, `--flag value` and `--flag` arguments as a map.
 pub(super) fn flags(container: &Field<'_>) -> Value {
-    let mut arguments = ["command", "args"].into_iter().flat_map(|key| container.get(key).texts()).peekable();
+    let fields = ["command", "args"].into_iter().flat_map(|key| container.get(key).items());
+    let mut arguments = fields.filter_map(|field| Some(field.exact_text()?.trim().to_owned())).peekable();
     let mut flags = serde_json::Map::new();
     while let Some(argument) = arguments.next() {
         let Some(flag) = argument.strip_prefix('-').map(|flag| flag.trim_start_matches('-')) else { continue };
+        // A password may start with a hyphen, and must not become the name of a flag.
+        let next_flag = if names_secret(flag) { "--" } else { "-" };
         let (name, value) = match flag.split_once('=') {
             Some((name, value)) => (name, value.to_owned()),
-            None => (flag, arguments.next_if(|next| !next.starts_with('-')).unwrap_or_else(|| "true".to_owned())),
+            None => (flag, arguments.next_if(|next| !next.starts_with(next_flag)).unwrap_or_else(|| "true".to_owned())),
         };
         flags.insert(name.to_owned(), value.into());
     }

@@ -10,8 +10,8 @@ use gitops::tree::{absolute, discover, name_of};
 use gitops::yaml::{self, MAX_FILE_BYTES};
 use serde_json::json;
 
-use super::manifests;
 use super::proposal::Proposal;
+use super::{manifests, passwords};
 use crate::cluster::installation::DEFAULT_NAMESPACE;
 use crate::repository::finding::Finding;
 use crate::repository::kinds::STACK;
@@ -78,8 +78,9 @@ pub(crate) fn write(
     namespace: Option<&str>,
 ) -> anyhow::Result<Vec<PathBuf>> {
     let directory = directory_for(cluster)?;
-    let stack = yaml::parse("the stack", &proposal.stack)?.pop().context("the stack is empty")?;
+    let mut stack = yaml::parse("the stack", &proposal.stack)?.pop().context("the stack is empty")?;
     let namespace = manifests::namespace(namespace.or(stack.namespace()).unwrap_or(DEFAULT_NAMESPACE))?;
+    passwords::remove(proposal, &mut stack, &namespace)?;
     let placed = |text: &str| text.replace(DEFAULT_NAMESPACE, &namespace);
     let files = [
         (directory.join("values.yaml"), values(&proposal.stack, &stack)?),

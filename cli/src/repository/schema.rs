@@ -137,8 +137,7 @@ impl Visitor<'_> {
             }
         }
         for (name, value) in map {
-            // Without a space after its colon, `password:secret` is one key. Only its first word may be shown.
-            let path = join(path, name.split([':', '=', ' ']).next().unwrap_or_default());
+            let path = join(path, super::passwords::first_word(name));
             match schema::property(schema, name) {
                 Some(field) => is_sound &= self.value(field, value, old.and_then(|old| old.get(name)), &path),
                 None => {

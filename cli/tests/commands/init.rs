@@ -62,3 +62,43 @@ fn flux_install_writes_nothing_after_an_error() {
         assert!(Repository::open(&checkout.0).unwrap().statuses(None).unwrap().is_empty(), "{message}");
     }
 }
+
+fn stack_with_peer(fields: &str) -> String {
+    format!(
+        "apiVersion: lbstack.dev/v1alpha1\nkind: LoadBalancerStack\nmetadata: {{name: lbstack}}\nspec:\n  \
+         pools: [{{name: lan, addresses: [192.0.2.16/28]}}]\n  bgpPeers:\n    - name: tor\n      peerASN: 64501\n      \
+         peerAddress: 192.0.2.1\n      {}\n",
+        fields.replace('\n', "\n      ")
+    )
+}
+
+#[test]
+fn flux_install_has_a_secrets_name_in_place_of_a_password() {
+    for fields in [
+        "myASN: 1\npassword: hunter2 # or hunter3",
+        "myASN: ${ASN}\npassword: hunter2",
+        "myASN: 1\npassword: ${PASSWORD:=hunter2}",
+        "myASN: 1\n# password: hunter2\npasswordSecret: {name: bgp-password-64501}",
+    ] {
+        let checkout = Checkout::with(&[("clusters/home/.keep", ""), ("stack.txt", &stack_with_peer(fields))]);
+        let run = checkout.run(&format!("{INIT_FLUX} --stack stack.txt -n edge"));
+        let has_command = run.expect(0, &[]).hides("hunter").text.contains("secret generic bgp-password-64501 -n edge");
+        assert_eq!(has_command, !fields.contains("passwordSecret"), "{}", run.text);
+
+        let text = read(checkout.0.path().join("infra/lb/values.yaml"));
+        let values: Value = serde_yaml::from_str(&text).unwrap();
+        assert_eq!(values["stack"]["bgpPeers"][0]["passwordSecret"]["name"], "bgp-password-64501", "{text}");
+        assert!(!text.contains("hunter") && !text.contains("password:"), "{text}");
+    }
+}
+
+#[test]
+fn flux_install_refuses_a_misspelt_password_also_beside_a_variable() {
+    for fields in
+        ["myASN: 1\npasword: hunter2", "myASN: ${ASN}\npasword: hunter2", "myASN: ${ASN}\npasswordSecret: hunter2"]
+    {
+        let checkout = Checkout::with(&[("clusters/home/.keep", ""), ("stack.txt", &stack_with_peer(fields))]);
+        checkout.run(&format!("{INIT_FLUX} --stack stack.txt")).expect(1, &["bgpPeers[0].pas"]).hides("hunter");
+        assert!(!checkout.0.path().join("infra").exists());
+    }
+}

@@ -71,7 +71,7 @@ pub(super) fn peer(spec: &Field<'_>) -> Value {
     password::copy(&spec.get("password"), &mut peer);
     password::copy_secret(&spec.at("passwordSecret.name"), &mut peer);
     if hold_time.is_set() && peer["holdTime"].is_null() {
-        hold_time.warn("is taken as unset, which is 90s; write `holdTime: 0s` for a session without keepalives");
+        hold_time.warn("is taken as unset, which is 9s, or 90s if the router refuses that; write `holdTime: 0s` for a session without keepalives");
     }
     warn_of_ttl(spec, &peer);
     peer

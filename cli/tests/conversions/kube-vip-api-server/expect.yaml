@@ -3,6 +3,7 @@ l2: [lan]
 bgp: []
 peers: []
 stack:
+  nodeRules: true
   apiServer: {addresses: [192.0.2.240, "2001:db8::240"]}
   speakers:
     tolerations: [{effect: NoSchedule, operator: Exists}, {effect: NoExecute, operator: Exists}]

@@ -7,7 +7,7 @@ l2: []
 bgp: [_global, _billing]
 peers:
   - {address: 10.92.0.2, myASN: 64993, peerASN: 64990, unset: [password, ebgpMultiHop]}
-  - {address: 10.92.8.2, myASN: 64993, peerASN: 64991, password: made-up-word, ebgpMultiHop: true}
+  - {address: 10.92.8.2, myASN: 64993, peerASN: 64991, passwordSecret: bgp-password-64991, ebgpMultiHop: true}
   - {address: "2001:db8:92::2", myASN: 64993, peerASN: 64990, unset: [password, ebgpMultiHop]}
 stack: {apiServer: {addresses: [10.93.9.9]}}
 must_warn: [cp_enable, range-staging, allow-share, search-order]

@@ -4,11 +4,11 @@ pool_fields: {requested: {autoAssign: false}}
 l2: []
 bgp: [requested]
 peers:
-  - {address: 192.0.2.1, myASN: 64500, peerASN: 64501, holdTime: 15s, password: hidden-word-1, unset: [routerID]}
+  - {address: 192.0.2.1, myASN: 64500, peerASN: 64501, holdTime: 15s, passwordSecret: bgp-password-64501, unset: [routerID]}
   - address: 192.0.2.2
     peerASN: 64502
     peerPort: 1179
-    password: hidden-word-2
+    passwordSecret: bgp-password-64502
     bfd: {receiveInterval: 100, transmitInterval: 200, detectMultiplier: 4}
   - {interface: eth1, dynamicASN: external}
 must_warn: [bgp_routerid, kube-vip.io/egress, lbstack.dev/loadBalancerIPs]

@@ -1,11 +1,10 @@
-vars: {BGP_PASSWORD: "made-up #1: word"}
 pools: {shop: [198.51.100.0/28], quiet: [198.51.100.16/30]}
 pool_fields:
   shop: {namespaces: [shop], priority: 5, serviceSelectors: [{matchLabels: {tier: public}}]}
 l2: []
 bgp: [shop]
 peers:
-  - {interface: eth1, dynamicASN: external, localASN: 64510, connectTime: 5s, password: "made-up #1: word"}
+  - {interface: eth1, dynamicASN: external, localASN: 64510, connectTime: 5s, passwordSecret: bgp-password}
   - {address: 192.0.2.2, passwordSecret: bgp-password-64500, unset: [password, ebgpMultiHop]}
 routes: [{pool: shop, peers: [eth1]}]
 stack:

@@ -10,7 +10,7 @@ peers:
     myASN: 64500
     peerPort: 1179
     ebgpMultiHop: true
-    password: hidden-word-1
+    passwordSecret: bgp-password-64501
     nodeSelectors: [{matchExpressions: [{key: openelb.kubesphere.io/rack, operator: NotIn, values: [a]}]}]
 must_warn: [adminDown, passiveMode, "allowOwnAs: 2", VRRP, eip.openelb.kubesphere.io/v1alpha2]
 must_not_warn: [hidden-word]
