@@ -1,5 +1,5 @@
 # IPv4 and IPv6 routes over one session to each router, with a TCP MD5 password. With BFD, the routers drop a dead node after
-# 0.9 s instead of the hold time of 90 s. The routers' side: routers/frr.conf or routers/bird.conf, with the password line.
+# 0.9 s instead of the hold time of 9 s. The routers' side: routers/frr.conf or routers/bird.conf, with the password line.
 apiVersion: lbstack.dev/v1alpha1
 kind: LoadBalancerStack
 metadata:

@@ -52,7 +52,7 @@ pub struct BGPPeerSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer_port: Option<i32>,
     /// The hold time that the speaker offers: `3s` or more, or `0s` for no keepalives. Default: three times
-    /// `keepaliveTime` if that is set, otherwise `90s`.
+    /// `keepaliveTime` if that is set, otherwise `9s`, or `90s` if the router refuses that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold_time: Option<String>,
     /// The interval between KEEPALIVE messages. Default: a third of the hold time.

@@ -29,7 +29,7 @@ use serde_json::json;
 
 /// The schema number of the CRDs. The operator never replaces a CRD that has a higher number, and reports a CRD with a
 /// lower number as outdated if another tool manages it. Increase it whenever a field or a rule changes.
-pub const CRD_NUMBER: u32 = 11;
+pub const CRD_NUMBER: u32 = 12;
 
 /// The schema of an object that is not validated here. The server-side dry run of the DaemonSet validates it.
 pub fn opaque_object(_: &mut SchemaGenerator) -> Schema {

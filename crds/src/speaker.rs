@@ -305,6 +305,9 @@ pub struct SessionStatus {
     /// The number of prefixes sent. BGP does not tell the speaker whether the router accepted them.
     #[serde(default)]
     pub prefixes_sent: i64,
+    /// The hold time that both sides have agreed on, in seconds. It is absent unless the session is established.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold_time_seconds: Option<u16>,
     /// The state of the BFD session, as defined in RFC 5880. It is absent if the peer has no BFD profile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bfd: Option<BFDState>,

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "11"
+    lbstack.dev/crd-number: "12"
   name: bgpadvertisements.lbstack.dev
 spec:
   group: lbstack.dev

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "11"
+    lbstack.dev/crd-number: "12"
   name: bgppeers.lbstack.dev
 spec:
   group: lbstack.dev
@@ -97,7 +97,7 @@ spec:
                 description: "Asks the router to keep the routes for up to 120 s after a speaker crashes (RFC 4724). Default: false."
                 type: boolean
               holdTime:
-                description: "The hold time that the speaker offers: `3s` or more, or `0s` for no keepalives. Default: three times `keepaliveTime` if that is set, otherwise `90s`."
+                description: "The hold time that the speaker offers: `3s` or more, or `0s` for no keepalives. Default: three times `keepaliveTime` if that is set, otherwise `9s`, or `90s` if the router refuses that."
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:

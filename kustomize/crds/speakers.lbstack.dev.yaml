@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    lbstack.dev/crd-number: "11"
+    lbstack.dev/crd-number: "12"
   name: speakers.lbstack.dev
 spec:
   group: lbstack.dev
@@ -169,6 +169,14 @@ spec:
                             - IPv6
                             type: string
                           type: array
+                        holdTimeSeconds:
+                          description: >-
+                            The hold time that both sides have agreed on, in seconds. It is absent unless
+                            the session is established.
+                          format: int32
+                          maximum: 65535.0
+                          minimum: 0.0
+                          type: integer
                         lacksPassword:
                           description: >-
                             Whether the speaker does not connect because it lacks the peer's password. In a

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use crds::Speaker;
 use crds::names::label;
-use crds::speaker::Protocol;
+use crds::speaker::{Protocol, SessionState};
 use kube::ResourceExt as _;
 use operator_core::address::Announcements;
 use operator_core::address::input::view::ServiceView;
@@ -35,8 +35,7 @@ impl Facts<'_> {
         };
         let knows_nodes = protections.platform.nodes().next().is_some();
 
-        let reach = Reach::new(protections.content);
-        let hold_time = reach.peers().iter().map(|peer| peer.resolved.config.hold_time.as_secs()).max();
+        let hold_time = longest_hold_time(&Reach::new(protections.content), self.speakers);
         let avoids_pods = protections.content.fast_failover.pods;
         let operators = &workloads.operator_nodes;
         Cluster {
@@ -173,4 +172,48 @@ fn nodes_with(ranges: &[(String, Vec<AddressRange>)], address: IpAddr) -> impl I
 /// A cordoned or unready Node has such a taint too.
 fn takes_pods(node: &Value) -> bool {
     items(&node["spec"]["taints"]).all(|taint| taint["effect"] == "PreferNoSchedule")
+}
+
+/// The longest hold time of any session, in seconds. A peer without an established session counts with its first offer.
+fn longest_hold_time(reach: &Reach<'_>, speakers: &[Speaker]) -> Option<u64> {
+    let reports = speakers.iter().filter_map(|speaker| speaker.status.as_ref()?.bgp.as_ref());
+    let established: Vec<_> =
+        reports.flat_map(|bgp| &bgp.sessions).filter(|session| session.state == SessionState::Established).collect();
+
+    let mut longest = None;
+    for peer in reach.peers() {
+        let config = &peer.resolved.config;
+        let sessions = established.iter().filter(|session| session.peer == config.name);
+        // A speaker before 0.9.0 reports no hold time, and makes only the last offer.
+        let negotiated = sessions.map(|session| session.hold_time_seconds.unwrap_or(config.last_offer())).max();
+        longest = longest.max(Some(negotiated.unwrap_or(config.first_offer())));
+    }
+    longest.map(u64::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn hold_time_is_the_longest_that_a_session_reports() {
+        let spec = json!({"myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.1"});
+        let content =
+            serde_json::from_value(json!({"bgpPeers": [{"name": "tor", "origin": "Stack", "spec": spec}]})).unwrap();
+        let speaker = |state: &str, seconds: Option<u16>| -> Speaker {
+            let sessions = [json!({"peer": "tor", "state": state, "holdTimeSeconds": seconds})];
+            serde_json::from_value(json!({"metadata": {}, "spec": {}, "status": {"bgp": {"sessions": sessions}}}))
+                .unwrap()
+        };
+        for (speakers, expected) in [
+            (vec![speaker("Idle", None)], 9),
+            (vec![speaker("Established", Some(9)), speaker("Idle", None)], 9),
+            (vec![speaker("Established", Some(9)), speaker("Established", Some(90))], 90),
+            (vec![speaker("Established", None)], 90),
+        ] {
+            assert_eq!(longest_hold_time(&Reach::new(&content), &speakers), Some(expected));
+        }
+    }
 }

@@ -93,7 +93,7 @@ fn node_selector_that_matches_no_node_withdraws_the_addresses() {
 fn only_settings_that_are_fixed_for_a_connection_reset_it() {
     let clone = running(&peer("password: hunter2"));
     for (fields, expected) in [
-        ("password: hunter2, holdTime: 1m30s, peerPort: 179, connectTime: 5s, keepaliveTime: 9s", "0: "),
+        ("password: hunter2, peerPort: 179, connectTime: 5s, keepaliveTime: 0s", "0: "),
         ("password: hunter2, holdTime: 30s", "3: reset tor"),
         ("password: hunter3", "3: reset tor"),
         ("", "3: reset tor"),
@@ -110,8 +110,22 @@ fn hold_time_of_zero_beside_a_keepalive_time_of_zero_resets_the_session() {
     let clone = running(&peer("keepaliveTime: 0s"));
     clone.write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), peer("keepaliveTime: 0s, holdTime: 0s"))));
     assert_eq!(clone.plan(""), "3: reset tor");
-    clone.write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), peer("holdTime: 90s"))));
-    assert_eq!(clone.plan(""), "0: ");
+}
+
+#[test]
+fn change_of_timers_is_a_reset_if_it_excludes_a_hold_time_that_a_session_may_have() {
+    for (old, new, expected) in [
+        ("holdTime: 90s", "holdTime: 1m30s, keepaliveTime: 9s", "0: "),
+        ("holdTime: 90s", "", "0: "),
+        ("holdTime: 9s", "", "0: "),
+        ("holdTime: 30s", "", "3: reset tor"),
+        ("", "holdTime: 90s", "3: reset tor"),
+        ("", "holdTime: 9s", "3: reset tor"),
+    ] {
+        let clone = running(&peer(old));
+        clone.write("stack.yaml", &stack(&format!("{}, {}", pool(1, 2), peer(new))));
+        assert_eq!(clone.plan(""), expected, "{old} to {new}");
+    }
 }
 
 #[test]

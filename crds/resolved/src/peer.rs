@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BfdProfile, Family, Password, Selector};
 
+mod hold_time;
 mod identity;
 mod reset;
 
@@ -42,6 +43,9 @@ pub struct PeerConfig {
     pub router_id: Option<Ipv4Addr>,
     /// Hold time to offer; zero disables keepalives.
     pub hold_time: Duration,
+    /// A shorter hold time to offer instead, until the router refuses it. Only a peer without timers of its own has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_hold_time: Option<Duration>,
     /// Time between keepalives; `None` is a third of the negotiated hold time.
     pub keepalive_time: Option<Duration>,
     /// Time between attempts to connect; `None` is exponential back-off.
@@ -78,7 +82,8 @@ impl PeerConfig {
             port: 179,
             source_address: None,
             router_id: None,
-            hold_time: Duration::from_secs(90),
+            hold_time: Self::FALLBACK_HOLD_TIME,
+            first_hold_time: Some(Self::FIRST_HOLD_TIME),
             keepalive_time: None,
             connect_time: None,
             password: None,

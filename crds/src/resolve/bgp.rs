@@ -124,11 +124,13 @@ pub fn session(name: &str, spec: &BGPPeerSpec) -> Result<PeerConfig, FieldError>
     let defaults = PeerConfig::new(name, local_asn, peer_asn, target(&fields, spec)?);
     let keepalive_time = fields.convert("keepaliveTime", keepalive_time.as_deref(), timer)?.filter(|it| !it.is_zero());
     let hold_time = fields.convert("holdTime", hold_time.as_deref(), timer)?;
+    let own_hold_time = hold_time.or(keepalive_time.map(|time| time.saturating_mul(3)));
     Ok(PeerConfig {
         port: fields.number("peerPort", *peer_port)?.unwrap_or(defaults.port),
         source_address: fields.address("sourceAddress", text(source_address))?,
         router_id: fields.address("routerID", text(router_id))?,
-        hold_time: hold_time.or(keepalive_time.map(|time| time.saturating_mul(3))).unwrap_or(defaults.hold_time),
+        hold_time: own_hold_time.unwrap_or(defaults.hold_time),
+        first_hold_time: if own_hold_time.is_some() { None } else { defaults.first_hold_time },
         keepalive_time,
         connect_time: fields.convert("connectTime", connect_time.as_deref(), timer)?,
         bfd_multihop: *bfd_multi_hop,

@@ -6,6 +6,7 @@
 mod connection;
 mod error;
 mod fingerprint;
+mod hold_time;
 mod message;
 mod next_hop;
 mod open;

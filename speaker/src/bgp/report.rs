@@ -44,6 +44,7 @@ pub(crate) fn status(session: &Session) -> SessionStatus {
         peer: session.config().name.clone(),
         state: session_state(session.state()),
         prefixes_sent: i64::try_from(session.prefixes_sent()).unwrap_or(i64::MAX),
+        hold_time_seconds: session.hold_time(),
         families: families(session),
         ..SessionStatus::default()
     }

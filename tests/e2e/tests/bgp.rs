@@ -10,6 +10,7 @@ mod changes;
 pub(crate) mod cluster;
 mod examples;
 mod failures;
+mod hold_time;
 mod last_route;
 mod outbid;
 mod passwords;
@@ -26,6 +27,7 @@ pub(crate) const SUITE: Suite = Suite {
         ("examples", examples::TESTS),
         ("attributes", attributes::TESTS),
         ("sessions", sessions::TESTS),
+        ("hold_time", hold_time::TESTS),
         ("bfd", bfd::TESTS),
         ("passwords", passwords::TESTS),
         ("readiness", readiness::TESTS),

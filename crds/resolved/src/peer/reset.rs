@@ -2,6 +2,8 @@
 
 use crate::{Password, PeerAsn, PeerConfig, Target};
 
+const HOLD_TIME: &str = "holdTime";
+
 impl PeerConfig {
     /// The settings that cannot change while a connection is open, except the password, as field name and value.
     ///
@@ -22,8 +24,9 @@ impl PeerConfig {
             ttl_security,
             vrf,
             dual_stack,
-            // `resetting_changes` compares it.
+            // `resetting_changes` compares these.
             password: _,
+            first_hold_time: _,
             // These change on a running session.
             name: _,
             keepalive_time: _,
@@ -48,7 +51,7 @@ impl PeerConfig {
             ("peerPort", port.to_string()),
             ("sourceAddress", text(source_address.as_ref())),
             ("routerID", text(router_id.as_ref())),
-            ("holdTime", hold_time.as_secs().to_string()),
+            (HOLD_TIME, hold_time.as_secs().to_string()),
             ("enableGracefulRestart", graceful_restart.to_string()),
             ("ebgpMultiHop", multihop.to_string()),
             ("ttlSecurity", text(ttl_security.as_ref())),
@@ -57,10 +60,13 @@ impl PeerConfig {
         ]
     }
 
-    /// The fields whose change makes the speaker reset the connection.
+    /// The fields whose change makes the speaker reset the connection. A peer without timers has two possible hold times,
+    /// and `holdTime` is listed if the change excludes one of them.
     pub fn resetting_changes(&self, new: &Self) -> Vec<&'static str> {
         let pairs = self.fixed_settings().into_iter().zip(new.fixed_settings());
-        let changed = pairs.filter(|(old, new)| old != new).map(|(_, (field, _))| field);
+        let changed = pairs
+            .filter(|(before, after)| if after.0 == HOLD_TIME { !self.keeps_hold_time(new) } else { before != after })
+            .map(|(_, (field, _))| field);
         let [old, new] = [self, new].map(|config| config.password.as_ref().map(Password::expose));
         changed.chain((old != new).then_some("password")).collect()
     }

@@ -41,6 +41,7 @@ fn every_field_of_a_peer_and_its_bfd_profile_reaches_the_session() {
         source_address: Some([192, 0, 2, 9].into()),
         router_id: Some([10, 0, 0, 1].into()),
         hold_time: Duration::from_secs(9),
+        first_hold_time: None,
         keepalive_time: Some(Duration::from_secs(2)),
         connect_time: Some(Duration::from_secs(60)),
         bfd: Some(bfd),
@@ -74,9 +75,15 @@ fn a_peer_is_found_by_address_interface_or_default_gateway() {
 
 #[test]
 fn the_hold_time_defaults_to_three_keepalives_and_may_be_zero() {
-    for (field, value, seconds) in [("keepaliveTime", "5s", 15), ("holdTime", "0", 0), ("keepaliveTime", "0s", 90)] {
+    for (field, value, offers) in [
+        ("keepaliveTime", "5s", (15, 15)),
+        ("holdTime", "0", (0, 0)),
+        ("holdTime", "90s", (90, 90)),
+        ("keepaliveTime", "0s", (9, 90)),
+        ("connectTime", "5s", (9, 90)),
+    ] {
         let peer = read_peer(&json!({"myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.1", field: value}));
-        assert_eq!(peer.config.hold_time.as_secs(), seconds, "{field}: {value}");
+        assert_eq!((peer.config.first_offer(), peer.config.last_offer()), offers, "{field}: {value}");
     }
 }
 

@@ -78,6 +78,7 @@ fn reconnects(old: &PeerConfig, new: &PeerConfig) -> bool {
         name: _,
         router_id: _,
         hold_time: _,
+        first_hold_time: _,
         keepalive_time: _,
         connect_time: _,
         bfd_multihop: _,

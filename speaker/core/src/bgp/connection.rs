@@ -14,9 +14,10 @@ use serde::{Deserialize, Serialize};
 
 use super::error::{Error, Limitation};
 use super::fingerprint::Fingerprint;
+use super::hold_time::FirstOffer;
 use super::message::{self, Message, Notification};
 use super::next_hop::LocalAddresses;
-use super::open::{MULTIPROTOCOL, Offer, RouterOpen, offered_hold_time};
+use super::open::{MULTIPROTOCOL, Offer, RouterOpen};
 use super::rib_out::RibOut;
 use super::table::RouteTable;
 use super::update::Encoder;
@@ -67,7 +68,14 @@ pub struct Snapshot {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) settings: Option<PeerConfig>,
     offer: Offer,
+    /// Releases before 0.9.0 pass none on, and have offered the `hold_time` of their settings.
+    #[serde(default)]
+    offered_hold_time: Option<u16>,
+    #[serde(default)]
+    pub(super) first_offer: FirstOffer,
     local: LocalAddresses,
+    /// Has the negotiated hold time in place of the router's own. Releases before 0.9.0 know no shorter offer than that of
+    /// their settings, and would otherwise send too few keepalives.
     router: RouterOpen,
     sent: Vec<IpNet>,
     inbox: Vec<u8>,
@@ -105,6 +113,8 @@ pub(super) struct Context<'a> {
 pub(super) struct Connection {
     phase: Phase,
     offer: Offer,
+    /// The hold time in our OPEN, in seconds.
+    offered_hold_time: u16,
     local: LocalAddresses,
     inbox: Vec<u8>,
     outbox: VecDeque<u8>,
@@ -116,17 +126,18 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Starts with our OPEN.
-    pub(super) fn open(offer: Offer, local: LocalAddresses, context: &mut Context<'_>) -> Self {
-        let mut connection = Self::new(Phase::OpenSent, offer, local, context.now);
+    pub(super) fn open(offer: Offer, hold_time: u16, local: LocalAddresses, context: &mut Context<'_>) -> Self {
+        let mut connection = Self::new(Phase::OpenSent, offer, hold_time, local, context.now);
         context.counters.opens_sent += 1;
-        message::write(&offer.message(context.config), &mut connection.outbox);
+        message::write(&offer.message(context.config, hold_time), &mut connection.outbox);
         connection
     }
 
     /// Continues a connection of another process. It sends every route again, because the snapshot has no attributes.
     pub(super) fn resume(snapshot: Snapshot, context: &mut Context<'_>) -> Self {
         let phase = Phase::Established { router: snapshot.router, ribs: BTreeMap::new(), end_of_rib_sent: true };
-        let mut connection = Self::new(phase, snapshot.offer, snapshot.local, context.now);
+        let hold_time = snapshot.offered_hold_time.unwrap_or(context.config.last_offer());
+        let mut connection = Self::new(phase, snapshot.offer, hold_time, snapshot.local, context.now);
         connection.inbox = snapshot.inbox;
         connection.outbox = snapshot.outbox.into();
         connection.add_ribs(context.config, &snapshot.sent);
@@ -134,19 +145,36 @@ impl Connection {
         connection
     }
 
-    fn new(phase: Phase, offer: Offer, local: LocalAddresses, now: Instant) -> Self {
+    fn new(phase: Phase, offer: Offer, offered_hold_time: u16, local: LocalAddresses, now: Instant) -> Self {
         let (inbox, outbox) = Default::default();
-        Self { phase, offer, local, inbox, outbox, last_received: now, last_keepalive: now, last_progress: now }
+        Self {
+            phase,
+            offer,
+            offered_hold_time,
+            local,
+            inbox,
+            outbox,
+            last_received: now,
+            last_keepalive: now,
+            last_progress: now,
+        }
     }
 
-    pub(super) fn snapshot(&self, config: &PeerConfig, fingerprint: Fingerprint) -> Option<Snapshot> {
+    pub(super) fn snapshot(
+        &self,
+        config: &PeerConfig,
+        fingerprint: Fingerprint,
+        first_offer: FirstOffer,
+    ) -> Option<Snapshot> {
         let Phase::Established { router, ribs, .. } = &self.phase else { return None };
         Some(Snapshot {
             fingerprint,
             settings: Some(PeerConfig { password: None, ..config.clone() }),
             offer: self.offer,
+            offered_hold_time: Some(self.offered_hold_time),
+            first_offer,
             local: self.local,
-            router: router.clone(),
+            router: RouterOpen { hold_time: self.hold_time()?, ..router.clone() },
             sent: ribs.values().flat_map(RibOut::sent).collect(),
             inbox: self.inbox.clone(),
             outbox: self.outbox.iter().copied().collect(),
@@ -158,6 +186,15 @@ impl Connection {
             Phase::OpenSent => None,
             Phase::OpenConfirm(router) | Phase::Established { router, .. } => Some(router),
         }
+    }
+
+    pub(super) fn offered_hold_time(&self) -> u16 {
+        self.offered_hold_time
+    }
+
+    /// The negotiated hold time in seconds, once the router has sent its OPEN (RFC 4271 §4.2).
+    pub(super) fn hold_time(&self) -> Option<u16> {
+        self.router().map(|router| router.hold_time.min(self.offered_hold_time))
     }
 
     pub(super) fn is_established(&self) -> bool {
@@ -223,6 +260,10 @@ impl Connection {
             }
             message::BAD_IDENTIFIER => {
                 Error::LocalIdRejected { local: self.offer.router_id, router: router.map(|open| open.router_id) }
+            }
+            message::UNACCEPTABLE_HOLD_TIME => {
+                let offered = self.offered_hold_time;
+                Error::HoldTimeRejected { offered, next: Some(config.last_offer()).filter(|last| *last != offered) }
             }
             message::UNSUPPORTED_CAPABILITY => unsupported_capability(notification, router, config),
             message::CONNECTION_REJECTED | message::COLLISION => Error::Rejected(notification),
@@ -314,7 +355,7 @@ impl Connection {
 
     /// When the hold timer, the send hold timer and the keepalive timer expire.
     pub(super) fn deadlines(&self, config: &PeerConfig) -> [Option<Instant>; 3] {
-        let seconds = self.router().map_or(0, |router| router.hold_time.min(offered_hold_time(config)));
+        let seconds = self.hold_time().unwrap_or(0);
         let negotiated = (seconds > 0).then(|| Duration::from_secs(seconds.into()));
         let hold = negotiated.or((!self.is_established()).then_some(OPEN_TIMEOUT));
         let send_hold = negotiated.map_or(DEFAULT_SEND_HOLD_TIME, |hold| hold * 2);

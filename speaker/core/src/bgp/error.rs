@@ -59,6 +59,14 @@ pub enum Error {
         /// The router's identifier, if it sent an OPEN.
         router: Option<Ipv4Addr>,
     },
+    /// The router does not accept our hold time.
+    #[error("the router refused the hold time of {offered} s; {}", hold_time_fix(*.next))]
+    HoldTimeRejected {
+        /// The seconds in our OPEN.
+        offered: u16,
+        /// The seconds in the next OPEN, if they differ.
+        next: Option<u16>,
+    },
     /// The router's identifier is zero, or equals ours within one AS (RFC 6286 §2.2).
     #[error("bad BGP identifier: the router has ID {router} and this node {local}; both must be unique and not zero")]
     RouterId {
@@ -140,6 +148,7 @@ impl Error {
             | Self::Lost(_)
             | Self::LocalAsnRejected { .. }
             | Self::LocalIdRejected { .. }
+            | Self::HoldTimeRejected { .. }
             | Self::Rejected(_)
             | Self::NoCommonFamily { .. }
             | Self::MissingCapability(_)
@@ -154,6 +163,13 @@ fn expectation(expected: PeerAsn, local: u32) -> String {
         PeerAsn::Exactly(asn) => format!("peerASN is {asn}"),
         PeerAsn::Internal => format!("dynamicASN internal requires this node's AS {local}"),
         PeerAsn::External => format!("dynamicASN external excludes this node's AS {local}"),
+    }
+}
+
+fn hold_time_fix(next: Option<u16>) -> String {
+    match next {
+        Some(seconds) => format!("the next attempt offers {seconds} s"),
+        None => "set holdTime to the router's minimum or more".to_owned(),
     }
 }
 

@@ -30,11 +30,6 @@ pub(super) fn two_byte_asn(asn: u32) -> u16 {
     u16::try_from(asn).unwrap_or(AS_TRANS)
 }
 
-/// The hold time that we offer, in seconds.
-pub(super) fn offered_hold_time(config: &PeerConfig) -> u16 {
-    u16::try_from(config.hold_time.as_secs()).unwrap_or(u16::MAX)
-}
-
 /// The parts of our OPEN that are not settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Offer {
@@ -47,9 +42,9 @@ pub(super) struct Offer {
 }
 
 impl Offer {
-    pub(super) fn message(self, config: &PeerConfig) -> BgpMessage {
+    pub(super) fn message(self, config: &PeerConfig, hold_time: u16) -> BgpMessage {
         let parameter = self.capabilities.then(|| BgpOpenMessageParameter::new_capabilities(self.list(config)));
-        let (asn, hold_time) = (two_byte_asn(config.local_asn), offered_hold_time(config));
+        let asn = two_byte_asn(config.local_asn);
         BgpMessage::Open(BgpOpenMessage::new(asn, hold_time, self.router_id, Vec::from_iter(parameter)))
     }
 

@@ -9,6 +9,7 @@ use pauses::Backoff;
 use super::connection::{Connection, Context, Counters, Snapshot};
 use super::error::{ConnectFailure, Error, Limitation};
 use super::fingerprint::Fingerprint;
+use super::hold_time::FirstOffer;
 use super::message::{self, Notification};
 use super::next_hop::LocalAddresses;
 use super::open::Offer;
@@ -114,6 +115,7 @@ pub struct Session {
     failures: u32,
     /// The first and the last of the latest attempts, if the router has turned all of them away.
     turned_away: Option<(Instant, Instant)>,
+    first_offer: FirstOffer,
     was_established: bool,
     /// When BFD may start, until that time has come.
     bfd_start: Option<Instant>,
@@ -135,6 +137,7 @@ impl Session {
             link: Link::Idle { retry_at: now },
             failures: 0,
             turned_away: None,
+            first_offer: FirstOffer::default(),
             was_established: false,
             bfd_start: None,
             error: None,
@@ -151,6 +154,7 @@ impl Session {
         let config = snapshot.settings.take().unwrap_or_else(|| peer.config.clone());
         let mut session = Self::new(Peer { config, ..peer }, seed, now);
         session.inherited = Some(snapshot.fingerprint.clone());
+        session.first_offer = snapshot.first_offer;
         let mut context = Context { config: &session.config, counters: &mut session.counters, now };
         session.link = Link::Open { connection: Box::new(Connection::resume(snapshot, &mut context)), since: now };
         session.was_established = true;
@@ -161,7 +165,7 @@ impl Session {
     /// The state that [`Session::resume`] needs; `None` unless the session is established.
     pub fn snapshot(&self) -> Option<Snapshot> {
         let fingerprint = self.inherited.clone().unwrap_or_else(|| Fingerprint::of(&self.config));
-        self.connection()?.snapshot(&self.config, fingerprint)
+        self.connection()?.snapshot(&self.config, fingerprint, self.first_offer)
     }
 
     /// Takes new settings and routes. Only settings that are fixed for a connection reset it, and only in this node's turn.
@@ -172,19 +176,39 @@ impl Session {
     }
 
     fn configure(&mut self, config: PeerConfig, must_wait: bool, now: Instant) {
-        let must_reset = match &self.inherited {
-            Some(fingerprint) => !fingerprint.matches(&config),
-            None => !self.config.resetting_changes(&config).is_empty(),
-        };
+        let must_reset = self.must_reset_for(&config);
         if must_wait && self.state() == State::Established && (must_reset || self.config.may_stop_bfd(&config)) {
             self.config.name.clone_from(&config.name);
             self.deferred = Some(config);
             return;
         }
-        (self.config, self.deferred, self.inherited) = (config, None, None);
+        self.adopt(config);
         if must_reset && !matches!(self.link, Link::Stopped) {
             self.reset_for_new_settings(now);
         }
+    }
+
+    /// The reset rule, for the hold time that the open connection has in fact offered.
+    fn must_reset_for(&self, new: &PeerConfig) -> bool {
+        let keeps_hold_time = match self.connection() {
+            Some(connection) => new.may_offer(connection.offered_hold_time()),
+            None => self.config.keeps_hold_time(new),
+        };
+
+        let PeerConfig { hold_time, first_hold_time, .. } = self.config;
+        let with_old_hold_time = PeerConfig { hold_time, first_hold_time, ..new.clone() };
+        let keeps_others = match &self.inherited {
+            Some(fingerprint) => fingerprint.matches(&with_old_hold_time),
+            None => self.config.resetting_changes(&with_old_hold_time).is_empty(),
+        };
+        !(keeps_hold_time && keeps_others)
+    }
+
+    fn adopt(&mut self, config: PeerConfig) {
+        if !config.has_same_router(&self.config) || config.first_hold_time.is_none() {
+            self.first_offer = FirstOffer::default();
+        }
+        (self.config, self.deferred, self.inherited) = (config, None, None);
     }
 
     /// The TCP connection is open. `default_id` applies unless the settings have a router ID.
@@ -198,8 +222,10 @@ impl Session {
             restarted: !self.was_established,
             capabilities: !matches!(&self.error, Some(Error::Notified(it)) if it.code == message::UNSUPPORTED_PARAMETER),
         };
+        let hold_time = self.first_offer.next_hold_time(&self.config);
         let mut context = Context { config: &self.config, counters: &mut self.counters, now };
-        self.link = Link::Open { connection: Box::new(Connection::open(offer, local, &mut context)), since: now };
+        let connection = Box::new(Connection::open(offer, hold_time, local, &mut context));
+        self.link = Link::Open { connection, since: now };
     }
 
     /// The TCP connection was not opened.
@@ -331,6 +357,11 @@ impl Session {
         }
     }
 
+    /// The negotiated hold time in seconds; `None` unless the session is established.
+    pub fn hold_time(&self) -> Option<u16> {
+        self.connection().filter(|connection| connection.is_established())?.hold_time()
+    }
+
     /// Why the session is down; `None` once it is established.
     pub fn error(&self) -> Option<&Error> {
         self.error.as_ref()
@@ -428,10 +459,13 @@ impl Session {
         {
             self.failures = 0;
         }
-        let back_off = RETRY.nth(self.failures);
-        // A router needs a moment after the other speaker's exit, which must not cost a whole `connectTime`.
-        let connect_time = self.config.connect_time.filter(|_| self.error != Some(Error::HeldLocally));
-        let wait = connect_time.unwrap_or_else(|| self.jitter.shorten(back_off));
+        if let Link::Open { connection, since } = &self.link
+            && connection.offered_hold_time() != self.config.last_offer()
+        {
+            let age = connection.is_established().then(|| now - *since);
+            self.first_offer = self.first_offer.after_failure(&error, age);
+        }
+        let wait = self.wait_after(&error);
         self.failures = self.failures.saturating_add(1);
         let first = self.turned_away.map_or(now, |(first, _)| first);
         self.turned_away = matches!(error, Error::ClosedEarly | Error::Rejected(_)).then_some((first, now));
@@ -440,6 +474,23 @@ impl Session {
         let is_outdated = matches!(self.error, None | Some(Error::Connect(_) | Error::Lost(_) | Error::HeldLocally));
         if error != Error::ClosedEarly || is_outdated {
             self.error = Some(error);
+        }
+    }
+
+    /// The time until the next attempt.
+    fn wait_after(&mut self, error: &Error) -> Duration {
+        let has_next_offer = |error: &Error| matches!(error, Error::HoldTimeRejected { next: Some(_), .. });
+        if has_next_offer(error) {
+            self.failures = 0;
+        }
+        let back_off = RETRY.nth(self.failures);
+        // A router needs a moment after the other speaker's exit or after its refusal of the first hold time, which must
+        // not cost a whole `connectTime`.
+        let follows_refusal = has_next_offer(error) || self.error.as_ref().is_some_and(has_next_offer);
+        match self.config.connect_time {
+            Some(connect_time) if follows_refusal => connect_time.min(back_off),
+            Some(connect_time) if self.error != Some(Error::HeldLocally) => connect_time,
+            _ => self.jitter.shorten(back_off),
         }
     }
 
@@ -454,7 +505,7 @@ impl Session {
         self.bfd_start = None;
         // The router may have ended the session because it already has the new settings.
         if let Some(config) = self.deferred.take() {
-            (self.config, self.inherited) = (config, None);
+            self.adopt(config);
         }
         match std::mem::replace(&mut self.link, next) {
             Link::Open { connection, .. } => {

@@ -17,6 +17,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::testing::epoch;
 
+mod hold_time;
 mod staged;
 
 const NODE_ID: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 10);
@@ -187,7 +188,7 @@ impl Rig {
 #[test]
 fn open_offers_the_family_route_refresh_and_four_byte_as() {
     let sent = Rig::new(PeerConfig { local_asn: 4_200_000_001, ..config() }, plain(&[])).connect(local("192.0.2.10"));
-    let fixed = [4, 0x5b, 0xa0, 0, 90, 192, 0, 2, 10, 16, 2, 14];
+    let fixed = [4, 0x5b, 0xa0, 0, 9, 192, 0, 2, 10, 16, 2, 14];
     assert_eq!(sent, message(1, &[&fixed, IPV4, &[2, 0], &[65, 4, 0xfa, 0x56, 0xea, 0x01]].concat()));
 }
 
@@ -374,7 +375,7 @@ fn mute_router_is_left_at_hold_time_and_the_next_connection_gets_all_routes() {
 
 #[test]
 fn hold_time_zero_runs_no_timer() {
-    let rig = Rig::established(PeerConfig { hold_time: Duration::ZERO, ..config() }, plain(&[]));
+    let rig = Rig::established(PeerConfig { hold_time: Duration::ZERO, first_hold_time: None, ..config() }, plain(&[]));
     assert_eq!(rig.session.poll_timeout(), None);
 }
 

@@ -32,8 +32,7 @@ use crate::wait::until;
 /// The value for [`crate::lab::LabOptions::tool_sets`].
 pub const TOOLS: &[&str] = &["routers"];
 
-/// How long a test waits for a session or a route. It is below the hold time of 90 s, so that a route which only the
-/// hold timer removes fails the test.
+/// How long a test waits for a session or a route.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Hashes ports too, so that the connections of one client spread over all next hops.

@@ -120,10 +120,11 @@ pub(crate) fn merged(mut base: Value, changes: Value) -> Value {
     base
 }
 
-/// The peer at 192.168.33.`router` in AS 64501, seen from AS 64500, with these changes.
+/// The peer at 192.168.33.`router` in AS 64501, seen from AS 64500, with these changes. Its hold time is
+/// longer than [`TIMEOUT`], so that a route which only the hold timer removes fails a test.
 pub(crate) fn peer(name: &str, router: u8, changes: Value) -> Value {
     let address = format!("192.168.33.{router}");
-    merged(json!({"name": name, "myASN": 64500, "peerASN": 64501, "peerAddress": address}), changes)
+    merged(json!({"name": name, "myASN": 64500, "peerASN": 64501, "peerAddress": address, "holdTime": "90s"}), changes)
 }
 
 /// A value for `nodeSelectors`.

@@ -13,7 +13,7 @@ use crate::model::clients::State;
 use crate::model::node::{self, NodeId};
 use crate::model::objects::manifest;
 use crate::model::pod::Workload;
-use crate::model::{Cluster, Service, TICK, router};
+use crate::model::{Cluster, Service, TICK};
 use crate::world::World;
 
 /// The model's kubelet starts a pod within this time.
@@ -136,7 +136,7 @@ fn cluster_facts(cluster: &Cluster) -> forecast::Cluster {
         has_node_rule: layout.has_node_rules(),
         marks_pods: layout.profile == Profile::Production && layout.size.nodes > 2,
         has_cilium: layout.has_cilium(),
-        hold_time: (!layout.has_bfd).then_some(router::HOLD_TIME.as_secs()),
+        hold_time: (!layout.has_bfd).then_some(cluster.router.longest_hold_time.as_secs()),
         outbids: layout.outbids,
         has_heartbeats: layout.has_membership(),
     }

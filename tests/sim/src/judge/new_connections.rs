@@ -11,7 +11,7 @@ use crate::layout::Profile;
 use crate::model::api::Reach;
 use crate::model::node::{self, NodeId};
 use crate::model::pod::{APPLICATION, Endpoint, Pod, Workload};
-use crate::model::{Cluster, Service, router};
+use crate::model::{Cluster, Service};
 use crate::world::World;
 
 /// The watches of a speaker report no failure during a cut of this length.
@@ -233,7 +233,7 @@ impl Allowance {
             kind if kind.is_death() && service.is_routed && !layout.has_bfd && !outbids => {
                 // The model has no state file, so a speaker that starts needs the API server.
                 let returns_at = fault.until.max(server_returns_at(cluster, events).unwrap_or(fault.until));
-                (fault.from + router::HOLD_TIME + FAILOVER).min(returns_at + RECONNECT)
+                (fault.from + cluster.router.longest_hold_time + FAILOVER).min(returns_at + RECONNECT)
             }
             kind if kind.is_death() && self.entry_nodes.is_empty() && awaits_boot(cluster, service) => {
                 fault.from + OWNER_WAIT + FAILOVER

@@ -6,7 +6,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use steps::{Fault, limits};
 
 use super::{Check, Events, Finding};
-use crate::model::router;
 use crate::world::World;
 
 const ANNOUNCED_LIMIT: Duration = Duration::from_secs(10);
@@ -64,7 +63,8 @@ impl Agreement {
             let has_stale_route = || {
                 reason == "NoSession"
                     && events.fault.is_some_and(|fault| {
-                        fault.injection.fault.is_absence() && cluster.now < fault.from + router::HOLD_TIME
+                        fault.injection.fault.is_absence()
+                            && cluster.now < fault.from + cluster.router.longest_hold_time
                     })
             };
             let is_wrong =

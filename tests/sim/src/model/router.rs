@@ -7,7 +7,10 @@ use std::time::{Duration, Instant};
 use super::node::{Node, NodeId};
 
 pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 2);
-pub(crate) const HOLD_TIME: Duration = Duration::from_secs(90);
+/// The hold time in the router's OPEN.
+const HOLD_TIME: Duration = Duration::from_secs(90);
+/// The offer of a speaker whose peer has no timers.
+const DEFAULT_OFFER: Duration = Duration::from_secs(9);
 pub(crate) const BFD_DETECTION_TIME: Duration = Duration::from_millis(900);
 pub(crate) const RESTART_TIME: Duration = Duration::from_secs(3);
 /// A session that ends sooner counts as a flap.
@@ -30,14 +33,16 @@ pub(crate) struct Router {
     pub(crate) is_running: bool,
     /// Whether the last restart has ended a session that was not stable yet.
     pub(crate) has_flapped: bool,
-    /// How long the session of a silent node lasts.
-    timeout: Duration,
+    has_bfd: bool,
+    /// The longest hold time of any session so far. It grows when a commit sets `holdTime`.
+    pub(crate) longest_hold_time: Duration,
     neighbors: BTreeMap<NodeId, Neighbor>,
 }
 
 struct Neighbor {
     connected_at: Instant,
     heard_at: Instant,
+    hold_time: Duration,
     routes: BTreeMap<IpAddr, Preference>,
 }
 
@@ -53,7 +58,8 @@ impl Router {
         Self {
             is_running: true,
             has_flapped: false,
-            timeout: if has_bfd { BFD_DETECTION_TIME } else { HOLD_TIME },
+            has_bfd,
+            longest_hold_time: DEFAULT_OFFER,
             neighbors: BTreeMap::new(),
         }
     }
@@ -81,7 +87,8 @@ impl Router {
 
     /// A new connection replaces the node's old one.
     pub(crate) fn accept(&mut self, node: NodeId, now: Instant) {
-        self.neighbors.insert(node, Neighbor { connected_at: now, heard_at: now, routes: BTreeMap::new() });
+        self.neighbors
+            .insert(node, Neighbor { connected_at: now, heard_at: now, hold_time: HOLD_TIME, routes: BTreeMap::new() });
     }
 
     pub(crate) fn close(&mut self, node: NodeId) {
@@ -100,7 +107,7 @@ impl Router {
             if nodes[*id].is_up() && !has_rebooted {
                 neighbor.heard_at = now;
             }
-            now < neighbor.heard_at + self.timeout
+            now < neighbor.heard_at + if self.has_bfd { BFD_DETECTION_TIME } else { neighbor.hold_time }
         });
         self.neighbors.len() < sessions
     }
@@ -113,7 +120,12 @@ impl Router {
         {
             let (received, rest) = bytes.split_at(number(&bytes[16..18]) as usize);
             match received[18] {
-                OPEN => reply.extend(message(OPEN, &OPEN_BODY)),
+                OPEN => {
+                    let offered = Duration::from_secs(number(&received[HEADER_LENGTH..][3..5]).into());
+                    neighbor.hold_time = offered.min(HOLD_TIME);
+                    self.longest_hold_time = self.longest_hold_time.max(neighbor.hold_time);
+                    reply.extend(message(OPEN, &OPEN_BODY));
+                }
                 UPDATE => neighbor.handle_update(&received[HEADER_LENGTH..]),
                 _ => {}
             }

@@ -6,7 +6,7 @@ metadata:
   labels:
     lbstack.dev/managed-by: lbstack-operator
   annotations:
-    lbstack.dev/crd-number: "11"
+    lbstack.dev/crd-number: "12"
   name: l2advertisements.lbstack.dev
 spec:
   group: lbstack.dev

@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::bgp::{NAMESPACE, NODES, VICTIM, deploy_web, time_to_route};
 use crate::report::Report;
 
-/// No BFD and no timers, so the speakers' default hold time of 90 s applies.
+/// No BFD and no timers, so the speakers' default hold time of 9 s applies.
 const FRR: &str = "router bgp 64501
     no bgp ebgp-requires-policy
     neighbor nodes peer-group
