@@ -22,7 +22,7 @@ fn bird(options: &str) -> String {
         r#"router id from "eth0";
         protocol device {{}}
         protocol kernel {{ merge paths on; ipv4 {{ export where source = RTS_BGP; }}; }}
-        template bgp nodes {{ local as 64501; passive on; {options} ipv4 {{ import all; export none; }}; }}"#
+        template bgp nodes {{ local as 64501; passive on; error wait time 1, 10; {options} ipv4 {{ import all; export none; }}; }}"#
     );
     for (name, address) in NODES.iter().zip(NODE_ADDRESSES) {
         configuration += &format!("\nprotocol bgp node_{name} from nodes {{ neighbor {address} as 64500; }}");
@@ -35,7 +35,7 @@ fn default_hold_time(lab: &Lab) -> Result<()> {
     let plain_frr = Router::<Frr>::start(lab, 2, &frr(NODE_ADDRESSES, ""))?;
     let plain_bird = Router::<Bird>::start(lab, 3, &bird(""))?;
     let strict_frr = Router::<Frr>::start(lab, 4, &frr(NODE_ADDRESSES, "bgp minimum-holdtime 30"))?;
-    let strict_bird = Router::<Bird>::start(lab, 5, &bird("min hold time 30; error wait time 1, 10;"))?;
+    let strict_bird = Router::<Bird>::start(lab, 5, &bird("min hold time 30;"))?;
     let routers = [("frr", 2, 9), ("bird", 3, 9), ("strict-frr", 4, 90), ("strict-bird", 5, 90)];
     let peers = routers.map(|(name, number, _)| peer(name, number, json!({"holdTime": null})));
     cluster.configure(json!({"bgpPeers": peers}))?;

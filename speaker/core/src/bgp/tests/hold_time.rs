@@ -57,7 +57,8 @@ impl Rig {
 
     fn resumed(snapshot: &Value, peer: Peer) -> Self {
         let snapshot = serde_json::from_str(&snapshot.to_string()).unwrap();
-        let mut rig = Self { session: Session::resume(peer, snapshot, 1, epoch()), now: epoch() };
+        let now = epoch();
+        let mut rig = Self { session: Session::resume(peer, snapshot, 1, now), now };
         rig.read();
         rig
     }
