@@ -95,13 +95,14 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* Renders the objects of a text from manifests/ in lbstack's namespace. Arguments: root, text, labels. */}}
+{{/* Renders the objects of a text from manifests/ in lbstack's namespace. Arguments: root, text, labels, annotations. */}}
 {{- define "lbstack.objects" -}}
 {{- $labels := include "lbstack.labels" .root | fromYaml -}}
 {{- $namespace := printf "namespace: %q" (include "lbstack.namespace" .root) -}}
 {{- range .text | replace "namespace: lbstack-system" $namespace | splitList "\n---\n" }}
 {{- $object := fromYaml . }}
 {{- $_ := merge $object.metadata (dict "labels" (merge dict $labels ($.labels | default dict))) }}
+{{- with $.annotations }}{{ $_ := merge $object.metadata (dict "annotations" .) }}{{ end }}
 ---
 {{ toYaml $object }}
 {{- end }}
@@ -124,12 +125,6 @@ securityContext:
 {{- if $spec }}{{ toYaml $spec }}{{ end -}}
 {{- end }}
 
-{{/* Not empty if a switch of the profile Production is on. Arguments: root, and value, which is null if the stack leaves it unset. */}}
-{{- define "lbstack.isOn" -}}
-{{- $isProduction := eq ((.root.Values.stack).profile | toString) "Production" -}}
-{{- if kindIs "invalid" .value | ternary $isProduction .value }}true{{ end -}}
-{{- end }}
-
 {{/* The metadata of the stack's CRD in the cluster, as JSON. It is empty without a cluster connection, as in `helm template` and Argo CD. */}}
 {{- define "lbstack.installedCRD" -}}
 {{- with lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "loadbalancerstacks.lbstack.dev" }}{{ toJson .metadata }}{{ end -}}
@@ -140,4 +135,15 @@ securityContext:
 {{- $ports := list -}}
 {{- range .Values.networkPolicy.apiPorts | default (list 443 6443) }}{{ $ports = append $ports (dict "port" . "protocol" "TCP") }}{{ end -}}
 {{ toJson $ports }}
+{{- end }}
+
+{{/* The fields with which an endpoint of a PodMonitor scrapes over TLS. The targets are addresses, which no certificate names. */}}
+{{- define "lbstack.scrapeTLS" -}}
+{{- $client := required "with a metricsTLSSecret, the PodMonitors need a client certificate; set `monitoring.clientTLSSecret` to its Secret" (.Values.monitoring).clientTLSSecret -}}
+scheme: https
+tlsConfig:
+  serverName: lbstack-metrics
+  ca: {secret: {name: {{ quote $client }}, key: ca.crt}}
+  cert: {secret: {name: {{ quote $client }}, key: tls.crt}}
+  keySecret: {name: {{ quote $client }}, key: tls.key}
 {{- end }}

@@ -1,6 +1,8 @@
 {{- /* The permission to mark pods, and its policy: `make crds` copies them from kustomize/components/fast-failover. */}}
-{{- if include "lbstack.isOn" (dict "root" . "value" ((.Values.stack).fastFailover).pods) }}
-{{- range $path, $_ := .Files.Glob "manifests/fast-failover/*.yaml" }}
-{{ include "lbstack.objects" (dict "root" $ "text" ($.Files.Get $path)) }}
-{{- end }}
-{{- end }}
+{{- include "lbstack.privilege" (dict
+  "root" .
+  "files" "manifests/fast-failover/*.yaml"
+  "value" ((.Values.stack).fastFailover).pods
+  "active" ((include "lbstack.activeConfiguration" . | default "{}" | fromJson).fastFailover).pods
+  "binding" (lookup "rbac.authorization.k8s.io/v1" "ClusterRoleBinding" "" "lbstack-fast-failover")
+) }}

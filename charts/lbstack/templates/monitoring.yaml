@@ -1,27 +1,40 @@
 {{- $monitoring := .Values.monitoring | default dict }}
 {{- $arguments := dict "root" . "labels" $monitoring.labels }}
 {{- if $monitoring.podMonitors }}
-{{- $port := (((.Values.stack).speakers).ports).metrics | default 7947 | int }}
-{{- $text := .Files.Get "manifests/pod-monitors.yaml" | replace ":7947" (printf ":%d" $port) }}
-{{- $secrets := dict "lbstack-operator" (.Values.operator).metricsTLSSecret "lbstack-speaker" ((.Values.stack).speakers).metricsTLSSecret }}
-{{- /* The chart cannot see whether a stack from elsewhere has TLS. */}}
-{{- if not (include "lbstack.stackSpec" .) }}{{ $_ := set $secrets "lbstack-speaker" $monitoring.clientTLSSecret }}{{ end }}
-{{- range splitList "\n---\n" $text }}
-{{- $monitor := fromYaml . }}
-{{- if get $secrets $monitor.metadata.name }}
-{{- $client := required "with a metricsTLSSecret, the PodMonitors need a client certificate; set `monitoring.clientTLSSecret` to its Secret" $monitoring.clientTLSSecret }}
-{{- $endpoint := first $monitor.spec.podMetricsEndpoints }}
-{{- if $endpoint.port }}{{ $_ := set $endpoint "port" "https" }}{{ end }}
-{{- /* The targets are addresses, which no certificate names. */}}
-{{- $_ := merge $endpoint (dict "scheme" "https" "tlsConfig" (dict
-  "serverName" "lbstack-metrics"
-  "ca" (dict "secret" (dict "name" $client "key" "ca.crt"))
-  "cert" (dict "secret" (dict "name" $client "key" "tls.crt"))
-  "keySecret" (dict "name" $client "key" "tls.key")
-)) }}
+{{- $monitors := .Files.Get "manifests/pod-monitors.yaml" | splitList "\n---\n" }}
+{{- $operator := fromYaml (first $monitors) }}
+{{- if (.Values.operator).metricsTLSSecret }}
+{{- $endpoint := first $operator.spec.podMetricsEndpoints }}
+{{- $_ := mergeOverwrite $endpoint (dict "port" "https") (include "lbstack.scrapeTLS" . | fromYaml) }}
 {{- end }}
-{{ include "lbstack.objects" (set $arguments "text" (toYaml $monitor)) }}
+{{ include "lbstack.objects" (set $arguments "text" (toYaml $operator)) }}
+
+{{- $running := include "lbstack.runningMetrics" . | default "{}" | fromJson }}
+{{- $settings := (.Values.stack).speakers | default dict }}
+{{- $wanted := dict "port" (($settings.ports).metrics | default 7947 | int | toString) "hasTLS" (not (empty $settings.metricsTLSSecret)) }}
+{{- /* The chart cannot see whether a stack from elsewhere will have TLS. */}}
+{{- if not (include "lbstack.stackSpec" .) }}
+{{- $wanted = dict "port" ($running.port | default "7947") "hasTLS" (not (empty $monitoring.clientTLSSecret)) }}
 {{- end }}
+{{- /* The operator may hold a change of these settings, so the pods that run now keep an endpoint of their own. */}}
+{{- $variants := list $wanted }}
+{{- $canScrape := and $running.generation (ne ($running.port | toString) "0") (or (not $running.hasTLS) $monitoring.clientTLSSecret) }}
+{{- if and $canScrape (not (deepEqual $wanted (pick $running "port" "hasTLS"))) }}
+{{- $variants = list (set $wanted "action" "drop") (set $running "action" "keep") }}
+{{- end }}
+{{- $endpoints := list }}
+{{- range $variants }}
+{{- $endpoint := first (last $monitors | replace ":7947" (printf ":%s" .port) | fromYaml).spec.podMetricsEndpoints }}
+{{- if .hasTLS }}{{ $_ := merge $endpoint (include "lbstack.scrapeTLS" $ | fromYaml) }}{{ end }}
+{{- with .action }}
+{{- $rule := dict "action" . "sourceLabels" (list "__meta_kubernetes_pod_label_pod_template_generation") "regex" $running.generation }}
+{{- $_ := set $endpoint "relabelings" (prepend $endpoint.relabelings $rule) }}
+{{- end }}
+{{- $endpoints = append $endpoints $endpoint }}
+{{- end }}
+{{- $speakers := fromYaml (last $monitors) }}
+{{- $_ := set $speakers.spec "podMetricsEndpoints" $endpoints }}
+{{ include "lbstack.objects" (set $arguments "text" (toYaml $speakers)) }}
 {{- end }}
 {{- if $monitoring.alerts }}
 {{ include "lbstack.objects" (set $arguments "text" (.Files.Get "manifests/alerts.yaml")) }}

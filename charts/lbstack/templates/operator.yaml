@@ -4,7 +4,7 @@
 {{- $selector := dict "lbstack.dev/component" "operator" }}
 {{- $annotations := dict "kubectl.kubernetes.io/default-container" "operator" "prometheus.io/scrape" "true" "prometheus.io/port" "8080" }}
 {{- if $operator.metricsTLSSecret }}{{ $_ := mergeOverwrite $annotations (dict "prometheus.io/port" "8443" "prometheus.io/scheme" "https") }}{{ end }}
-{{- if include "lbstack.stackSpec" . }}{{ $_ := merge $annotations (include "lbstack.revision" . | fromYaml) }}{{ end }}
+{{- if include "lbstack.hasRevision" . }}{{ $_ := merge $annotations (include "lbstack.revision" . | fromYaml) }}{{ end }}
 {{- $budget := $operator.podDisruptionBudget | default dict -}}
 apiVersion: apps/v1
 kind: Deployment
