@@ -7,7 +7,7 @@ metadata:
   namespace: flux-system
 spec:
   interval: 1m # Also how often Flux checks the stack.
-  retryInterval: 1m
+  retryInterval: 15s
   timeout: 6m # Keep it longer than the HelmRelease's timeout.
   path: ./infra/lb
   prune: true
@@ -15,4 +15,36 @@ spec:
   healthChecks:
     - {apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: lbstack, namespace: lbstack-system}
     - {apiVersion: lbstack.dev/v1alpha1, kind: LoadBalancerStack, name: lbstack, namespace: lbstack-system}
+  # Flux applies no commit during a health check or Helm's wait, so the rest of this file ends both as soon as something has failed.
+  healthCheckExprs:
+    # The HelmRelease reports the result of a commit. It fails too if the values have no stack.
+    - apiVersion: helm.toolkit.fluxcd.io/v2
+      kind: HelmRelease
+      inProgress: status.conditions.exists(c, c.type == 'Reconciling' && c.reason == 'Progressing')
+      current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')
+      failed: >-
+        status.conditions.exists(c, c.type == 'Ready' && c.reason in ['InstallFailed', 'UpgradeFailed'])
+        || has(status.inventory) && !status.inventory.entries.exists(e, e.id.endsWith('_LoadBalancerStack'))
+    # Until Helm has applied a commit, the stack is that of the previous one. So it fails this check only if it has been Ready before.
+    - apiVersion: lbstack.dev/v1alpha1
+      kind: LoadBalancerStack
+      current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') && status.conditions.all(c, c.type != 'Reconciling')
+      failed: >-
+        has(status.lastReadyGeneration) && status.lastReadyGeneration == metadata.generation
+        && (status.conditions.exists(c, c.reason == 'ProgressDeadlineExceeded')
+        || status.conditions.exists(c, c.type == 'Ready' && c.status == 'False') && status.conditions.all(c, c.type != 'Reconciling'))
+  patches:
+    - target: {kind: HelmRelease, name: lbstack}
+      patch: |
+        apiVersion: helm.toolkit.fluxcd.io/v2
+        kind: HelmRelease
+        metadata: {name: lbstack}
+        spec:
+          healthCheckExprs:
+            - apiVersion: lbstack.dev/v1alpha1
+              kind: LoadBalancerStack
+              current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') && status.conditions.all(c, c.type != 'Reconciling')
+              failed: >-
+                status.conditions.exists(c, c.reason == 'ProgressDeadlineExceeded')
+                || status.conditions.exists(c, c.type == 'Ready' && c.status == 'False') && status.conditions.all(c, c.type != 'Reconciling')
   sourceRef: {kind: GitRepository, name: flux-system}

@@ -8,9 +8,17 @@ metadata:
   namespace: flux-system
 spec:
   interval: 1m # Also how often Flux checks the stack.
-  retryInterval: 1m
+  retryInterval: 15s
   timeout: 3m
   path: ./infra/lb
   prune: true
   wait: true
+  # Flux applies no commit during a health check, so this ends the check as soon as the stack has failed.
+  healthCheckExprs:
+    - apiVersion: lbstack.dev/v1alpha1
+      kind: LoadBalancerStack
+      current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') && status.conditions.all(c, c.type != 'Reconciling')
+      failed: >-
+        status.conditions.exists(c, c.reason == 'ProgressDeadlineExceeded')
+        || status.conditions.exists(c, c.type == 'Ready' && c.status == 'False') && status.conditions.all(c, c.type != 'Reconciling')
   sourceRef: {kind: GitRepository, name: flux-system}

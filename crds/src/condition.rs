@@ -164,6 +164,9 @@ string_enum! {
         /// An event on the speakers' DaemonSet: the stack is gone, and its configuration stays active. Fix: restore the
         /// stack, or uninstall lbstack.
         NoStack = "NoStack",
+        /// A change has not worked for 30 s, so Flux fails its commit. The operator keeps trying. Fix: remove the cause
+        /// that the message names.
+        ProgressDeadlineExceeded = "ProgressDeadlineExceeded",
     }
 }
 

@@ -47,6 +47,10 @@ pub struct LoadBalancerStackStatus {
     /// `spec.nodeRules` has no effect, because the install does not allow the speakers the capability `NET_ADMIN`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_net_admin: bool,
+    /// The latest generation of the spec that has been Ready. If it is the present one, no edit of the stack has caused a
+    /// failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_ready_generation: Option<i64>,
 }
 
 /// The values that `kubectl get` shows.

@@ -1762,6 +1762,12 @@ spec:
                   The last value of the annotation `reconcile.fluxcd.io/requestedAt` that the
                   operator handled.
                 type: string
+              lastReadyGeneration:
+                description: >-
+                  The latest generation of the spec that has been Ready. If it is the present
+                  one, no edit of the stack has caused a failure.
+                format: int64
+                type: integer
               nodesDown:
                 description: The first 200 nodes for which the condition `Degraded` reports `NodeDown`.
                 items:

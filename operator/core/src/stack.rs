@@ -5,12 +5,13 @@
 //! 3. [`children`] plans the objects that this requires, and compares them with the cluster.
 //! 4. [`status`] reports the result, and whether the load balancer works.
 //!
-//! All steps use the [`object`] identities and the validation [`error`].
+//! All steps use the [`object`] identities and the validation [`error`]. [`key_names`] adapts messages to the user's file.
 
 pub mod children;
 pub mod configuration;
 pub mod error;
 pub mod input;
+pub mod key_names;
 pub mod object;
 pub mod rollout;
 pub mod status;

@@ -36,6 +36,7 @@ use operator_core::stack::configuration::accept::DirectResult;
 use operator_core::stack::configuration::missing;
 use operator_core::stack::error::Scope;
 use operator_core::stack::input::manifests::Stack;
+use operator_core::stack::key_names::KeyNames;
 use operator_core::stack::object::{Kind, ObjectId, is_leaving, is_ours};
 use operator_core::stack::status::conditions;
 use operator_core::stack::status::degraded;
@@ -424,11 +425,12 @@ impl Reporter {
     }
 }
 
-/// Adds the fields of `Degraded` that the stack's CRD declares. The CRD may be older than the operator, and the API
+/// Adds the newer fields that the stack's CRD declares. The CRD may be older than the operator, and the API
 /// server would then refuse the whole status.
 fn add_declared_fields(report: &mut Report<'_>, observed: &ObservedState<'_>, cache: &Cache) {
     const FIRST_WITH_NODES_DOWN: u64 = 9;
     const FIRST_WITH_LACKS_NET_ADMIN: u64 = 11;
+    const FIRST_WITH_LAST_READY_GENERATION: u64 = 12;
     let crd = cache.get(Watched::Definitions, "", &crds::schema::stack_crd_name());
     let number = crd.and_then(custom_resources::number).unwrap_or(0);
 
@@ -438,6 +440,7 @@ fn add_declared_fields(report: &mut Report<'_>, observed: &ObservedState<'_>, ca
     if number >= FIRST_WITH_LACKS_NET_ADMIN {
         report.lacks_net_admin = degraded::lacks_net_admin(observed);
     }
+    report.records_ready_generation = number >= FIRST_WITH_LAST_READY_GENERATION;
 }
 
 fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
@@ -446,6 +449,8 @@ fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
         requested_at: stack.requested_at.as_deref(),
         stack_state,
         has_obstacle: false,
+        is_failing: false,
+        keys: KeyNames::of(&stack.object),
         warning_summary: String::new(),
         steps: Vec::new(),
         condition_updates: Vec::new(),
@@ -454,6 +459,7 @@ fn blank(stack: &Stack, stack_state: StackState) -> Report<'_> {
         speakers: None,
         nodes_down: Vec::new(),
         lacks_net_admin: false,
+        records_ready_generation: false,
         peers: Vec::new(),
         sessions: None,
         source: None,
@@ -481,6 +487,7 @@ fn report<'a>(stack: &'a Stack, outcome: &'a Outcome<'_>, observed_state: &Obser
     let is_before_plan = outcome.evaluation.is_none() && !stack.is_suspended;
     Report {
         has_obstacle: !observed_state.fleet.obstacles.is_empty(),
+        is_failing: conditions::is_failing(&outcome.applied, observed_state),
         warning_summary: degraded::summary(observed_state),
         steps: if has_planned || is_before_plan { steps } else { Vec::new() },
         condition_updates,

@@ -16,6 +16,7 @@ mod mistake;
 pub(crate) mod monitoring;
 mod profile;
 mod quick_start;
+mod recovery;
 mod release;
 mod terraform;
 
@@ -28,6 +29,7 @@ pub(crate) const SUITE: Suite = Suite {
         ("helm_release", helm_release::TESTS),
         ("profile", profile::TESTS),
         ("mistake", mistake::TESTS),
+        ("recovery", recovery::TESTS),
         ("terraform", terraform::TESTS),
         ("flux", flux::TESTS),
         ("helm", helm::TESTS),

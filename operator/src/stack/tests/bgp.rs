@@ -116,3 +116,43 @@ async fn ready_follows_the_sessions_and_the_status_counts_them() {
     assert_eq!(status()["conditions"][0]["message"], message);
     assert_eq!(status()["peers"], json!([{"name": "tor", "sessions": "0/1"}]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn change_that_keeps_failing_exceeds_its_deadline_and_the_next_one_starts_again() {
+    let api = cluster();
+    api.put(STACK, stack(json!({"bgpPeers": [peer("tor", "192.0.2.254")]})));
+    api.edit(CRD, |crd| crd["metadata"]["annotations"] = json!({annotation::CRD_NUMBER: "12"}));
+    let operator = Operator::start(&api).await;
+    let report = |state: &str| {
+        let sessions = json!({"sessions": [{"peer": "tor", "state": state}]});
+        api.edit(SPEAKER, |speaker| speaker["status"]["bgp"] = sessions.clone());
+    };
+    let has_been_ready = || {
+        let stack = api.get(STACK).unwrap();
+        stack["status"]["lastReadyGeneration"] == stack["metadata"]["generation"]
+    };
+    settle(&api).await;
+    report("Established");
+    settle(&api).await;
+    assert!(is_ready(&api) && has_been_ready());
+
+    set_spec(&api, json!({"bgpPeers": [peer("tor", "192.0.2.253")]}));
+    report("Idle");
+    settle(&api).await;
+    assert_eq!(is(&api, "Reconciling"), "True/Progressing");
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!(is(&api, "Reconciling"), "True/ProgressDeadlineExceeded");
+    assert!(!is_ready(&api) && !has_been_ready());
+
+    operator.kill();
+    let _operator = Operator::start(&api).await;
+    settle(&api).await;
+    assert_eq!(is(&api, "Reconciling"), "True/ProgressDeadlineExceeded", "after a restart");
+
+    set_spec(&api, json!({"bgpPeers": [peer("tor", "192.0.2.254")]}));
+    settle(&api).await;
+    assert_eq!(is(&api, "Reconciling"), "True/Progressing", "the fix has inherited the failure");
+    report("Established");
+    settle(&api).await;
+    assert!(is_ready(&api) && has_been_ready());
+}

@@ -45,7 +45,7 @@ pub(crate) fn delete(lab: &Lab, name: &str) -> Result<()> {
     lab.kubectl(&["delete", "kustomization", "-n", FLUX, name, "--timeout=60s"]).map(drop)
 }
 
-fn stack() -> Result<String> {
+pub(crate) fn stack() -> Result<String> {
     Ok(shipped("flux/infra/lb/stack.yaml")?.replace("192.0.2.", "192.168.33."))
 }
 

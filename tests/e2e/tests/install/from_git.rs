@@ -167,7 +167,7 @@ fn hold_and_approve(platform: &Platform<'_>, shell: &Shell<'_>) -> Result<()> {
     until("the revert", DEFAULT_TIMEOUT, || is_announced("True"))
 }
 
-fn approval_id(text: &str) -> Result<&str> {
+pub(crate) fn approval_id(text: &str) -> Result<&str> {
     let mut words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
     words.find(|word| word.starts_with("change-")).with_context(|| format!("no ID in {text}"))
 }

@@ -154,8 +154,7 @@ fn commit_bad_pool(platform: &Platform<'_>, addresses: &str, message: &str) -> R
 }
 
 fn revert(platform: &Platform<'_>, commit: &str) -> Result<()> {
-    // Flux may still see the stalled stack, and then checks again after its `retryInterval` of a minute.
-    platform.gitops()?.wait_for(&platform.gitops()?.git().revert(commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT * 2)?;
+    platform.gitops()?.wait_for(&platform.gitops()?.git().revert(commit)?, KUSTOMIZATION, DEFAULT_TIMEOUT)?;
     ensure!(platform.condition("Ready")?.0 == "True", "the revert did not heal the stack");
     Ok(())
 }
@@ -187,7 +186,7 @@ pub(crate) fn push_values(platform: &Platform<'_>, values: &str) -> Result<Strin
     push(platform, &format!("{DIRECTORY}/values.yaml"), values)
 }
 
-fn push(platform: &Platform<'_>, path: &str, text: &str) -> Result<String> {
+pub(crate) fn push(platform: &Platform<'_>, path: &str, text: &str) -> Result<String> {
     let commit = platform.lab.commit(&format!("Edit {path}"), &[(path, Some(text))])?;
     platform.gitops()?.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
     Ok(commit)

@@ -23,7 +23,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
 /// The start of the addresses that the example's router accepts.
 const POOL: &str = "192.168.32.";
 const PEER: &str = "  bgpPeers: [{name: router, myASN: 64500, peerASN: 64501, peerAddress: 192.168.33.2}]\n";
-/// Flux reports a stack that does not become Ready only when its timeout ends.
+/// Shorter than the operator's own deadline for a change.
 const TIMEOUT: &str = "25s";
 
 fn kustomization(lab: &Lab) -> Result<()> {

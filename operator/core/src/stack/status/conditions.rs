@@ -197,6 +197,19 @@ fn broken(observed: &ObservedState<'_>) -> Option<Cause> {
     speakers_problem(observed).or_else(|| peers_problem(observed.sessions)).or_else(|| unconverged(observed, false))
 }
 
+/// Whether something keeps a change from working. Speakers that are still starting or have not reported yet do not
+/// count, because a correct change may take minutes on a large cluster.
+#[must_use]
+pub fn is_failing(applied: &ApplyResults, observed: &ObservedState<'_>) -> bool {
+    let has_failed_write = applied.prune_failure.is_some() || applied.runs.values().any(|run| run.failure.is_some());
+    if has_failed_write || observed.fleet.wanted.is_empty() || !observed.fleet.obstacles.is_empty() {
+        return true;
+    }
+
+    let have_reported = observed.fleet.is_ready() && observed.holdings.is_some() && behind(observed).is_empty();
+    have_reported && broken(observed).is_some()
+}
+
 /// The state of the active stack.
 #[must_use]
 pub fn stack_state(applied: &ApplyResults, observed: &ObservedState<'_>, steps: &[StepOutcome]) -> StackState {

@@ -3,7 +3,8 @@
 //! An error within one object makes the stack `Stalled` at once. An error between objects is `Reconciling` for 2 s
 //! first, because Flux applies a commit one object at a time. A failure of the load balancer must last 5 s before
 //! `Ready` becomes False, and only a configuration that has been Ready stays so meanwhile.
-//! `Reconciling` and `Stalled` are never set together.
+//! `Reconciling` and `Stalled` are never set together. A change that has failed for 30 s stays `Reconciling`, with a
+//! reason on which Flux ends its health check.
 
 use crate::stack::error::{Scope, ValidationError};
 use crds::condition::Reason;
@@ -13,6 +14,9 @@ use std::time::{Duration, Instant};
 pub const FAILURE_DEBOUNCE: Duration = Duration::from_secs(5);
 /// How long an error between objects must last before the stack is `Stalled`.
 pub const CROSS_OBJECT_DEBOUNCE: Duration = Duration::from_secs(2);
+/// How long a change may fail before it counts as failed. New BGP sessions need some seconds, and Flux applies no other
+/// commit until its health check has a result.
+pub const PROGRESS_DEADLINE: Duration = Duration::from_secs(30);
 
 /// The reason and message of a condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,9 +102,41 @@ pub struct KstatusUpdate {
 pub struct Debouncer {
     failing_since: Option<Instant>,
     conflicting_since: Option<Instant>,
+    /// The stack's generation and the number of the active configuration.
+    change: (i64, Option<u64>),
+    change_failing_since: Option<Instant>,
 }
 
 impl Debouncer {
+    /// Gives a new change its full time, so that it does not inherit the failure of the previous one.
+    pub fn follow(&mut self, generation: i64, configuration: Option<u64>) {
+        if self.change.0 != generation {
+            self.conflicting_since = None;
+        }
+        if self.change != (generation, configuration) {
+            self.change_failing_since = None;
+        }
+        self.change = (generation, configuration);
+    }
+
+    /// Changes the reason of `Reconciling` once the change has failed for [`PROGRESS_DEADLINE`]. `was_exceeded` comes
+    /// from the current status, so it survives a restart.
+    pub fn apply_deadline(&mut self, update: &mut KstatusUpdate, is_failing: bool, was_exceeded: bool, now: Instant) {
+        self.change_failing_since = is_failing.then(|| self.change_failing_since.unwrap_or(now));
+        let Some(reconciling) = &mut update.reconciling else { return };
+        if !is_failing {
+            return;
+        }
+
+        match remaining(self.change_failing_since, PROGRESS_DEADLINE, now) {
+            Some(until) if !was_exceeded => update.look_again = Some(update.look_again.unwrap_or(until).min(until)),
+            Some(_) | None => {
+                reconciling.reason = Reason::ProgressDeadlineExceeded;
+                update.is_observed = true;
+            }
+        }
+    }
+
     /// Computes the conditions. `before` and `was_stalled` come from the current status, so they survive a restart; the
     /// timers do not need to.
     pub fn show(&mut self, stack_state: &StackState, before: Ready, was_stalled: bool, now: Instant) -> KstatusUpdate {

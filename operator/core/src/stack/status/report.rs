@@ -5,6 +5,7 @@
 
 use crate::address::Holdings;
 use crate::stack::children::inventory::Inventory;
+use crate::stack::key_names::KeyNames;
 use crate::stack::status::degraded;
 use crate::stack::status::kstatus::{Debouncer, KstatusUpdate, Ready, StackState};
 use crate::stack::status::update::{ConditionUpdate, StepOutcome};
@@ -34,6 +35,10 @@ pub struct Report<'a> {
     pub stack_state: StackState,
     /// A known cause, such as a quota, keeps pods of speakers from starting, so a change may never end.
     pub has_obstacle: bool,
+    /// The result of [`super::conditions::is_failing`].
+    pub is_failing: bool,
+    /// How the user's file names the stack's fields.
+    pub keys: KeyNames,
     /// The result of [`degraded::summary`].
     pub warning_summary: String,
     /// The steps, in order. An empty list leaves the steps in the status unchanged.
@@ -50,6 +55,8 @@ pub struct Report<'a> {
     pub nodes_down: Vec<String>,
     /// Whether the install lacks the privilege for node rules.
     pub lacks_net_admin: bool,
+    /// Whether the stack's CRD has the field `lastReadyGeneration`.
+    pub records_ready_generation: bool,
     /// The active peers.
     pub peers: Vec<PeerStatus>,
     /// The numbers of established and desired sessions, such as `2/2`.
@@ -77,9 +84,11 @@ pub fn status(
     debounce: &mut Debouncer,
     now: Now,
 ) -> (LoadBalancerStackStatus, Option<Instant>) {
-    let was_stalled = condition::get(&before.conditions, ConditionType::Stalled).is_some();
-    let kstatus = debounce.show(&report.stack_state, ready(before), was_stalled, now.instant);
+    let kstatus = kstatus(before, report, debounce, now.instant);
     let mut status = before.clone();
+    if report.records_ready_generation && matches!(report.stack_state, StackState::Good(_)) {
+        status.last_ready_generation = Some(report.generation);
+    }
     // While this field lags, kstatus ignores the conditions, and `helm --wait` would not say what it has waited for.
     if kstatus.is_observed || kstatus.ready.is_some() || report.has_obstacle {
         status.observed_generation = Some(report.generation);
@@ -96,7 +105,7 @@ pub fn status(
         return (status, kstatus.look_again);
     }
     if !report.steps.is_empty() {
-        status.steps = report.steps.iter().map(|outcome| step(before, outcome, now.wall)).collect();
+        status.steps = report.steps.iter().map(|outcome| step(before, outcome, &report.keys, now.wall)).collect();
     }
     status.source.clone_from(&report.source);
     status.inventory = report.inventory.write();
@@ -104,6 +113,28 @@ pub fn status(
         set_configuration(&mut status, configuration, report, now.wall);
     }
     (status, kstatus.look_again)
+}
+
+/// A failure in the present status counts only if it is that of the same change.
+fn kstatus(
+    before: &LoadBalancerStackStatus,
+    report: &Report<'_>,
+    debounce: &mut Debouncer,
+    now: Instant,
+) -> KstatusUpdate {
+    let of_this_generation = |type_| {
+        condition::get(&before.conditions, type_).filter(|found| found.observed_generation == Some(report.generation))
+    };
+    let number = report.configuration.map(|configuration| configuration.number);
+    let was_stalled = of_this_generation(ConditionType::Stalled).is_some();
+    let was_exceeded = before.configuration.as_ref().map(|shown| shown.number) == number
+        && of_this_generation(ConditionType::Reconciling)
+            .is_some_and(|found| found.reason == Reason::ProgressDeadlineExceeded.as_str());
+
+    debounce.follow(report.generation, number);
+    let mut update = debounce.show(&report.stack_state, ready(before), was_stalled, now);
+    debounce.apply_deadline(&mut update, report.is_failing, was_exceeded, now);
+    update
 }
 
 /// The status of the `Ready` condition.
@@ -163,7 +194,8 @@ fn conditions(
     }));
     let complete = |wanted: Condition| {
         let observed_generation = wanted.observed_generation.or(Some(report.generation));
-        dated(&before.conditions, Condition { observed_generation, message: cut(wanted.message), ..wanted }, wall)
+        let message = cut(report.keys.rename(&wanted.message));
+        dated(&before.conditions, Condition { observed_generation, message, ..wanted }, wall)
     };
     wanted.into_iter().map(complete).collect()
 }
@@ -182,13 +214,13 @@ fn cut(mut message: String) -> String {
     message
 }
 
-fn step(before: &LoadBalancerStackStatus, outcome: &StepOutcome, wall: Timestamp) -> Step {
+fn step(before: &LoadBalancerStackStatus, outcome: &StepOutcome, keys: &KeyNames, wall: Timestamp) -> Step {
     let (name, status) = (outcome.name.as_str(), outcome.state.as_str());
     let since = before.steps.iter().find(|s| s.name == name && s.status == status);
     Step {
         name: name.to_owned(),
         status: status.to_owned(),
-        message: Some(cut(outcome.message.clone())).filter(|m| !m.is_empty()),
+        message: Some(cut(keys.rename(&outcome.message))).filter(|m| !m.is_empty()),
         last_transition_time: since.and_then(|s| s.last_transition_time.clone()).or(Some(Time(wall))),
     }
 }

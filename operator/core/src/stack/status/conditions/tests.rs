@@ -507,3 +507,19 @@ fn missing_net_admin_does_not_degrade_a_platform_that_cannot_keep_connections() 
     world.holdings.as_mut().unwrap().warnings.push(note);
     assert_eq!(degraded::warnings(&world.observed_state()), []);
 }
+
+#[test]
+fn change_is_failing_only_once_the_speakers_have_reported_or_cannot_start() {
+    let fails = |world: &World| is_failing(&world.applied, &world.observed_state());
+    let mut world = World::good();
+    assert!(!fails(&world));
+    world.holdings = Some(unannounced(true));
+    assert!(fails(&world));
+
+    world.acting.insert("a".to_owned(), 6);
+    assert!(!fails(&world), "a speaker has not reported yet");
+    world.fleet.missing = vec!["a".to_owned()];
+    assert!(!fails(&world), "a speaker is starting");
+    world.fleet.obstacles = vec!["its image cannot be pulled".to_owned()];
+    assert!(fails(&world));
+}

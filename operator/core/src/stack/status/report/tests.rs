@@ -1,6 +1,7 @@
 use super::*;
 use crate::address::PoolCounters;
 use crate::stack::children::plan::StepName;
+use crate::stack::error::Scope;
 use crate::stack::object::{Kind, ObjectId};
 use crate::stack::status::kstatus::Cause;
 use crate::stack::status::update::StepState;
@@ -24,6 +25,9 @@ fn report(stack_state: StackState) -> Report<'static> {
         requested_at: None,
         stack_state,
         has_obstacle: false,
+        is_failing: false,
+        keys: KeyNames::default(),
+        records_ready_generation: true,
         warning_summary: String::new(),
         steps: vec![StepOutcome {
             name: StepName::Membership,
@@ -288,4 +292,36 @@ fn the_inventory_is_written_and_an_overlong_message_is_cut() {
     let status = over(&LoadBalancerStackStatus::default(), &report, at(0));
     assert_eq!(status.inventory.unwrap().entries.len(), 1);
     assert!(status.conditions.iter().all(|c| c.message.len() < 8_200));
+}
+
+#[test]
+fn new_generation_waits_for_the_rest_of_its_commit_although_the_previous_one_was_stalled() {
+    let held = StackState::Invalid(Cause::new(Reason::WouldWithdraw, "held"), Scope::BetweenObjects);
+    let mut debounce = Debouncer::default();
+    let later = Now { instant: epoch() + Duration::from_secs(60), ..at(60) };
+    let (first, _) = status(&LoadBalancerStackStatus::default(), &report(held.clone()), &mut debounce, at(0));
+    let (stalled, _) = status(&first, &report(held.clone()), &mut debounce, later);
+    assert!(get(&stalled, ConditionType::Stalled).is_some());
+
+    let (next, _) = status(&stalled, &Report { generation: 4, ..report(held) }, &mut debounce, later);
+    assert!(get(&next, ConditionType::Stalled).is_none() && is_reconciling(&next), "{next:?}");
+}
+
+#[test]
+fn slow_change_that_is_not_failing_has_no_deadline() {
+    let slow = report(StackState::Progressing("rolling out".to_owned(), None));
+    let mut debounce = Debouncer::default();
+    let (first, _) = status(&LoadBalancerStackStatus::default(), &slow, &mut debounce, at(0));
+    let later = Now { instant: epoch() + Duration::from_secs(600), ..at(600) };
+    assert_eq!(status(&first, &slow, &mut debounce, later).0, first);
+}
+
+#[test]
+fn conditions_name_a_field_as_the_charts_values_have_it() {
+    let invalid = StackState::Invalid(Cause::new(Reason::WouldWithdraw, "set spec.approved"), Scope::WithinOneObject);
+    let of_chart = Report { keys: KeyNames::new(&json!({}), true), ..report(invalid) };
+    let shown = over(&LoadBalancerStackStatus::default(), &of_chart, at(0));
+    for type_ in [ConditionType::Ready, ConditionType::Stalled] {
+        assert_eq!(get(&shown, type_).unwrap().message, "set stack.approved");
+    }
 }
