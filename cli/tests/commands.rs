@@ -24,6 +24,8 @@ mod approval;
 mod bgp;
 #[path = "commands/cases.rs"]
 mod cases;
+#[path = "commands/chart_values.rs"]
+mod chart_values;
 #[path = "commands/commits.rs"]
 mod commits;
 #[path = "commands/confinement.rs"]

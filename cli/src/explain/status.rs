@@ -20,6 +20,7 @@ use operator_core::forecast::Forecast;
 use operator_core::problems::{self, Problem, ServiceState, needs_attention};
 use operator_core::reach::Reach;
 use operator_core::stack::configuration::missing;
+use operator_core::stack::key_names::KeyNames;
 use operator_core::stack::status::degraded::NodesDown;
 use operator_core::stack::status::report::is_current;
 use serde::{Deserialize as _, Serialize};
@@ -216,6 +217,7 @@ pub(crate) fn read(live: &Installation<'_>) -> anyhow::Result<Status> {
         Leadership::Vacant(message) => (status.ready, status.without_operator) = (false, Some(message)),
         Leadership::Unknown(message) => status.notes.push(message),
     }
+    status.name_keys(&live.stack.as_ref().map(KeyNames::of).unwrap_or_default());
     Ok(status)
 }
 
@@ -253,6 +255,17 @@ fn last_allocation(reach: &Reach<'_>, pool: &FullPool, services: &[ServiceView])
 }
 
 impl Status {
+    /// Names the stack's fields as the user's file has them. The operator has done so in the stack's conditions.
+    fn name_keys(&mut self, keys: &KeyNames) {
+        let protections = self.protections.iter_mut().map(|protection| &mut protection.message);
+        let platform = self.platform.iter_mut().flat_map(|finding| [&mut finding.message, &mut finding.fix]);
+        let nodes = self.nodes.iter_mut().flat_map(|node| &mut node.problems);
+        let services = self.waiting.iter_mut().chain(&mut self.unreachable).map(|service| &mut service.problem.message);
+        for text in self.notes.iter_mut().chain(protections).chain(platform).chain(nodes).chain(services) {
+            *text = keys.rename(text);
+        }
+    }
+
     fn add_full_pools(&mut self, content: &Content, services: &[ServiceView]) {
         let reach = Reach::new(content);
         for pool in self.pools.iter().filter(|pool| pool.name != ApiServerSettings::POOL) {

@@ -9,6 +9,7 @@ use crds::condition::ConditionType;
 use gitops::substitute::Vars;
 use kube::ResourceExt as _;
 use operator_core::address::input::view::ServiceView;
+use operator_core::stack::key_names::KeyNames;
 use serde::Deserialize as _;
 
 use self::blame::Blamer;
@@ -119,6 +120,13 @@ pub(crate) fn explain(
             let facts = forecast::Facts { protections, speakers: &speakers, announcements, workloads: &workloads };
             chain.links.extend(costs::links(&facts, holder, holders.len() > 1));
         }
+    }
+
+    // The Service has a `spec.loadBalancerClass` of its own.
+    let keys = live.stack.as_ref().map(KeyNames::of).unwrap_or_default();
+    for link in chain.links.iter_mut().filter(|link| link.step != "Service") {
+        link.message = keys.rename(&link.message);
+        link.fix = link.fix.as_deref().map(|fix| keys.rename(fix));
     }
     Ok(chain)
 }

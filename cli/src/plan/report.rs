@@ -6,6 +6,7 @@ use std::fmt;
 use operator_core::simulation::Decision;
 use operator_core::stack::configuration::approval::api_server_losses;
 use operator_core::stack::configuration::missing::outlives_stack;
+use operator_core::stack::key_names::KeyNames;
 use serde::Serialize;
 
 use super::announcements::{self, Node, Speakers, Withdrawal, content_of};
@@ -52,11 +53,15 @@ pub(super) struct Approval {
 
 impl Approval {
     /// A clause of the plan's summary.
-    pub(super) fn clause(&self) -> String {
-        match self.approved {
-            true => format!("the change is approved as {}", self.id),
-            false => format!("the operator holds the change back until the stack has `approved: {}`", self.id),
+    pub(super) fn clause(&self, keys: &KeyNames) -> String {
+        let Self { id, approved, .. } = self;
+        if *approved {
+            return format!("the change is approved as {id}");
         }
+
+        let place =
+            if keys.field("spec.approved") == "stack.approved" { " (`stack.approved` in the values)" } else { "" };
+        format!("the operator holds the change back until the stack has `approved: {id}`{place}")
     }
 }
 
@@ -95,9 +100,21 @@ pub(crate) struct Plan {
     pub(super) findings: Vec<Finding>,
     /// Assumptions and advice, as Markdown. Text of the user's appears only in code spans.
     pub(super) notes: Vec<String>,
+    #[serde(skip)]
+    pub(super) keys: KeyNames,
 }
 
 impl Plan {
+    /// Names the stack's fields in a finished plan as the user's files have them.
+    pub(super) fn name_keys(&mut self, keys: KeyNames) {
+        let reasons = self.approval.iter_mut().flat_map(|approval| &mut approval.reasons);
+        let withdrawals = self.withdrawn.iter_mut().map(|withdrawal| &mut withdrawal.reason);
+        for text in self.notes.iter_mut().chain(reasons).chain(withdrawals) {
+            *text = keys.rename(text);
+        }
+        self.keys = keys;
+    }
+
     /// Sets the result, and lists the assessments with a note for each assumption.
     pub(super) fn conclude(&mut self, mut lines: Vec<Line>, effects: Effects) {
         self.result = outcome::conclude(&lines, effects);

@@ -215,10 +215,12 @@ pub(super) fn classify(change: &Change<'_>) -> Line {
     let (assessment, reason) =
         rule.map_or((Unverified(Review), UNCOVERED), |((_, assessment, reason), _)| (*assessment, *reason));
     let (document, reason) = (&change.new.object.document, if reason == CAUSE { &change.cause } else { reason });
+    let field =
+        if change.role == Stack { change.context.new.key_names().field(&change.field) } else { change.field.clone() };
     Line {
         place: change.place.clone(),
         object: if change.role == Stack { document.title() } else { document.qualified_title() },
-        reason: if change.field.is_empty() { reason.to_owned() } else { format!("{}: {reason}", change.field) },
+        reason: if field.is_empty() { reason.to_owned() } else { format!("{field}: {reason}") },
         assessment,
     }
 }

@@ -11,6 +11,7 @@ use gitops::{Accuracy, Contents, LeftOut, Object as Entry, Objects, Problem, is_
 use operator_core::address::{AddressRange, ServiceKey};
 use operator_core::simulation::Commit;
 use operator_core::stack::input::manifests::Stack;
+use operator_core::stack::key_names::KeyNames;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -61,8 +62,15 @@ impl Object {
         self.layers.iter().any(|layer| layer.has(field))
     }
 
+    /// How the user's files name the fields of its spec.
+    pub(crate) fn key_names(&self) -> KeyNames {
+        KeyNames::new(&self.document.value["spec"], self.layers.iter().any(Layer::is_of_chart))
+    }
+
     fn error(&self, field: &str, message: impl Into<String>) -> Finding {
-        let finding = Finding { place: self.place_of(field), ..Finding::error(&self.document, field, message) };
+        let keys = self.key_names();
+        let named = Finding::error(&self.document, &keys.field(field), keys.rename(&message.into()));
+        let finding = Finding { place: self.place_of(field), ..named };
         if self.is_unmanaged { finding.into_warning() } else { finding }
     }
 }
@@ -173,6 +181,11 @@ impl Desired {
 
     pub(crate) fn stack(&self) -> Option<&Object> {
         self.objects.iter().find(|object| object.document.kind() == STACK)
+    }
+
+    /// How the user's files name the stack's fields.
+    pub(crate) fn key_names(&self) -> KeyNames {
+        self.stack().map(Object::key_names).unwrap_or_default()
     }
 
     pub(crate) fn object(&self, kind: &str, name: &str) -> Option<&Object> {

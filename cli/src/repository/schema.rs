@@ -15,6 +15,8 @@ use serde_json::{Map, Value, json};
 
 use crate::output::list;
 
+pub(super) mod chart;
+
 const RULES: &str = "x-kubernetes-validations";
 /// The fields of `metadata` that are accepted without a check.
 pub(super) const OTHER_METADATA: &str = "creationTimestamp deletionGracePeriodSeconds deletionTimestamp finalizers generateName \

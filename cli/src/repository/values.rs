@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::kinds::{CHART, STACK, is_release};
 use crate::repository::finding::Finding;
+use crate::repository::schema::{Violation, chart};
 
 /// A document that contributes to a stack's spec.
 #[derive(Clone, Debug)]
@@ -23,6 +24,10 @@ impl Layer {
     /// The path in the document of a field of the spec.
     pub(crate) fn path(&self, field: &str) -> Option<String> {
         Some(format!("{}{}", self.prefix, field.strip_prefix("spec")?).trim_start_matches('.').to_owned())
+    }
+
+    pub(crate) fn is_of_chart(&self) -> bool {
+        self.prefix.ends_with("stack")
     }
 
     pub(crate) fn has(&self, field: &str) -> bool {
@@ -74,6 +79,14 @@ pub(crate) fn stack_of<'a>(
     }
     merge(&mut values, spec.get("values").filter(|values| values.is_object()).unwrap_or(&json!({})));
     layers.insert(0, Layer { document: release.clone(), prefix: "spec.values.stack" });
+    for Violation { field, message } in chart::check(&values) {
+        let place = place_of_value(&layers, &field).unwrap_or_else(|| release.place());
+        findings.push(Finding {
+            object: format!("values of {}", release.title()),
+            field: field.clone(),
+            ..Finding::at(place, message)
+        });
+    }
     let stack = values.get("stack").filter(|stack| !stack.is_null() && **stack != json!({}))?;
     let namespace = spec["targetNamespace"].as_str().or(release.namespace());
     let annotations = release.value["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
@@ -84,6 +97,14 @@ pub(crate) fn stack_of<'a>(
         "spec": stack,
     });
     Some((release.with_value(object), layers))
+}
+
+/// The line that sets one of the chart's values, in the strongest layer that has it.
+fn place_of_value(layers: &[Layer], field: &str) -> Option<Place> {
+    layers.iter().find_map(|layer| {
+        let path = format!("{}{field}", layer.prefix.strip_suffix("stack")?);
+        follow(&layer.document.value, &path).1.map(|_| layer.document.place_of(&path))
+    })
 }
 
 /// The values of any release.

@@ -66,8 +66,8 @@ impl Desired {
     /// Adds findings, except those that follow from an earlier error in the same field.
     pub(crate) fn report(&mut self, mut found: Vec<Finding>) {
         let is_same = |earlier: &Finding, new: &Finding| {
-            let is_within =
-                new.field.is_empty() || !earlier.field.starts_with("spec") || leaf(&earlier.field) == leaf(&new.field);
+            let is_of_spec = earlier.field.starts_with("spec") || earlier.field.starts_with("stack");
+            let is_within = new.field.is_empty() || !is_of_spec || leaf(&earlier.field) == leaf(&new.field);
             earlier.is_error()
                 && earlier.place.file == new.place.file
                 && earlier.place.line == new.place.line
