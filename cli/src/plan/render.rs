@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::announcements::Withdrawal;
 use super::configuration::{self, Edit};
 use super::outcome::Impact;
-use super::report::{Plan, worst};
+use super::report::{Approval, Plan, worst};
 use super::services::{Action, ServiceChange};
 use crate::output::{self, Tone, count, list, safe, table};
 use crate::repository::finding::Finding;
@@ -260,7 +260,7 @@ fn summary(plan: &Plan) -> String {
         ));
     }
     clauses.extend(others.into_iter().map(of_services));
-    clauses.extend(plan.approval.as_ref().map(|approval| approval.clause(&plan.keys)));
+    clauses.extend(plan.approval.as_ref().map(Approval::clause));
     if clauses.is_empty() { "no Service or session is affected.".to_owned() } else { list(clauses) + "." }
 }
 

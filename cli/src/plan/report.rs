@@ -53,15 +53,11 @@ pub(super) struct Approval {
 
 impl Approval {
     /// A clause of the plan's summary.
-    pub(super) fn clause(&self, keys: &KeyNames) -> String {
-        let Self { id, approved, .. } = self;
-        if *approved {
-            return format!("the change is approved as {id}");
+    pub(super) fn clause(&self) -> String {
+        match self.approved {
+            true => format!("the change is approved as {}", self.id),
+            false => format!("the operator holds the change back until the stack has `approved: {}`", self.id),
         }
-
-        let place =
-            if keys.field("spec.approved") == "stack.approved" { " (`stack.approved` in the values)" } else { "" };
-        format!("the operator holds the change back until the stack has `approved: {id}`{place}")
     }
 }
 
@@ -100,19 +96,21 @@ pub(crate) struct Plan {
     pub(super) findings: Vec<Finding>,
     /// Assumptions and advice, as Markdown. Text of the user's appears only in code spans.
     pub(super) notes: Vec<String>,
-    #[serde(skip)]
-    pub(super) keys: KeyNames,
 }
 
 impl Plan {
     /// Names the stack's fields in a finished plan as the user's files have them.
-    pub(super) fn name_keys(&mut self, keys: KeyNames) {
+    pub(super) fn name_keys(&mut self, keys: &KeyNames) {
         let reasons = self.approval.iter_mut().flat_map(|approval| &mut approval.reasons);
         let withdrawals = self.withdrawn.iter_mut().map(|withdrawal| &mut withdrawal.reason);
         for text in self.notes.iter_mut().chain(reasons).chain(withdrawals) {
             *text = keys.rename(text);
         }
-        self.keys = keys;
+
+        let is_held = self.approval.as_ref().is_some_and(|approval| !approval.approved);
+        if is_held && keys.field("spec.approved") == "stack.approved" {
+            self.notes.push("In the chart's values, the key for the approval is `stack.approved`.".to_owned());
+        }
     }
 
     /// Sets the result, and lists the assessments with a note for each assumption.

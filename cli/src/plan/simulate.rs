@@ -118,7 +118,7 @@ pub(super) fn fill(
             approval::add(plan, &simulation, [&running, &before, &after], &nodes);
         }
     }
-    plan.name_keys(new.key_names());
+    plan.name_keys(&new.key_names());
     plan.findings = new.findings;
     Ok(())
 }

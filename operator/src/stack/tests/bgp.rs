@@ -133,12 +133,12 @@ async fn change_that_keeps_failing_exceeds_its_deadline_and_the_next_one_starts_
     };
     settle(&api).await;
     report("Established");
-    settle(&api).await;
+    sleep(Duration::from_secs(2)).await;
     assert!(is_ready(&api) && has_been_ready());
 
     set_spec(&api, json!({"bgpPeers": [peer("tor", "192.0.2.253")]}));
-    report("Idle");
     settle(&api).await;
+    report("Idle");
     assert_eq!(is(&api, "Reconciling"), "True/Progressing");
     sleep(Duration::from_secs(30)).await;
     assert_eq!(is(&api, "Reconciling"), "True/ProgressDeadlineExceeded");
@@ -153,6 +153,6 @@ async fn change_that_keeps_failing_exceeds_its_deadline_and_the_next_one_starts_
     settle(&api).await;
     assert_eq!(is(&api, "Reconciling"), "True/Progressing", "the fix has inherited the failure");
     report("Established");
-    settle(&api).await;
+    sleep(Duration::from_secs(2)).await;
     assert!(is_ready(&api) && has_been_ready());
 }
