@@ -77,8 +77,10 @@ impl KeyNames {
         }
 
         let Some(own) = own_spec.get(key) else { return true };
-        let is_name = !entry.is_empty() && entry.parse::<usize>().is_err();
-        is_name && items(own).all(|item| item["name"] != entry)
+        match entry.parse::<usize>() {
+            Ok(index) => own.get(index).is_none(),
+            Err(_) => !entry.is_empty() && items(own).all(|item| item["name"] != entry),
+        }
     }
 }
 
@@ -108,6 +110,7 @@ mod tests {
         let spec = json!({"valuesFrom": [{"name": "values"}], "pools": [{"name": "own"}]});
         let keys = KeyNames::new(&spec, false);
         assert_eq!(keys.rename(HOLD), HOLD.replace("spec.", ""));
+        assert_eq!(keys.field("spec.pools[1].name"), "pools[1].name");
         let own = "spec.pools[own].addresses, spec.pools[0], spec.valuesFrom[0], spec.suspend";
         assert_eq!(keys.rename(own), own);
         assert_eq!(KeyNames::new(&spec, true).rename(own), own.replace("spec.", "stack."));

@@ -68,7 +68,7 @@ fn table() -> Vec<Faulty> {
         ),
         from_values("UnknownField", "pools: [{name: third, adresses: [192.168.33.245]}]", &["pools[0].adresses"]),
         // Adjacent rows must differ in their reason, because the test waits for the reason to change.
-        from_values("InvalidValue", "drainFor: 0s", &["spec.drainFor", "0s", "at most 24h"]),
+        from_values("InvalidValue", "drainFor: 0s", &[": drainFor", "0s", "at most 24h"]),
         faulty(
             "ValuesNotFound",
             with("valuesFrom", json!([{"name": "values-missing"}])),
@@ -82,7 +82,7 @@ fn table() -> Vec<Faulty> {
         from_values(
             "InvalidValue",
             "pools: [{name: third, addresses: [192.168.33.245], serviceAllocation: {quota: 0}}]",
-            &["spec.pools[third].serviceAllocation.quota", "pool third"],
+            &[": pools[third].serviceAllocation.quota", "pool third"],
         ),
         faulty(
             "Incomplete",
@@ -92,16 +92,16 @@ fn table() -> Vec<Faulty> {
         from_values(
             "DuplicateName",
             "pools: [{name: twin, addresses: [192.168.33.245]}, {name: twin, addresses: [192.168.33.246]}]",
-            &["spec.pools[", "twin"],
+            &[": pools[", "twin"],
         ),
         faulty("Incomplete", pools(json!({"name": "empty"})), &["spec.pools[empty].addresses"]),
-        from_values("InvalidValue", "drainFor: 25h", &["spec.drainFor", "25h", "for example 5m"]),
+        from_values("InvalidValue", "drainFor: 25h", &[": drainFor", "25h", "for example 5m"]),
         from_values(
             "InvalidRange",
             "pools: [{name: third, addresses: [192.168.33.300]}]",
-            &["spec.pools[third].addresses[0]", "192.168.33.300"],
+            &[": pools[third].addresses[0]", "192.168.33.300"],
         ),
-        from_values("InvalidValue", "interval: often", &["spec.interval", "often", "10m"]),
+        from_values("InvalidValue", "interval: often", &[": interval", "often", "10m"]),
         faulty(
             "ChildRefused",
             with("speakers", json!({"tolerations": [{"key": "x", "operator": "Never"}]})),
