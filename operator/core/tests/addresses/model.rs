@@ -62,10 +62,11 @@ impl Record {
         (self.shown.grants(address) && self.shown.addresses.contains(&address)).then_some(note.rank)
     }
 
-    /// Whether `other` is in another namespace and got the address later.
+    /// Whether `other` is in another namespace and got the address later, and this Service requests no other.
     fn outranks(&self, other: &Self, address: Address) -> bool {
         let order = |record: &Self| (record.ranks[&address], record.spec.created, record.name);
-        self.name.0 != other.name.0 && order(self) < order(other)
+        let stays = self.named().is_empty() || self.named().contains(&address);
+        stays && self.name.0 != other.name.0 && order(self) < order(other)
     }
 
     fn give_up(&mut self, address: Address) {

@@ -49,9 +49,11 @@ impl Registry {
         }
     }
 
-    /// Whether `partner` is in another namespace than `key`, and got `address` later.
+    /// Whether `partner` is in another namespace than `key`, and got `address` later. A Service that requests other
+    /// addresses is about to leave, and outranks no partner.
     pub(crate) fn outranks(&self, key: &ServiceKey, partner: &ServiceKey, address: IpAddr) -> bool {
         let seniority = |key| self.records.get(key).map(|record| record.seniority(record.rank(address)));
-        key.namespace() != partner.namespace() && seniority(key) < seniority(partner)
+        let stays = self.records.get(key).is_some_and(|it| it.named.is_empty() || it.named.contains(&address));
+        stays && key.namespace() != partner.namespace() && seniority(key) < seniority(partner)
     }
 }

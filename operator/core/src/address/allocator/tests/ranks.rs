@@ -56,6 +56,17 @@ fn later_holder_yields_whoever_is_edited_and_whenever_the_operator_restarts() {
 }
 
 #[test]
+fn first_holder_that_requests_another_address_displaces_no_partner() {
+    let mut world = shared();
+    world.edit(FIRST, |facts| {
+        facts.ports.insert(tcp(80));
+        facts.load_balancer_ip = Some("192.0.2.5".into());
+    });
+    wait_for_partners(&mut world);
+    assert_eq!(addresses(&world), ["192.0.2.5", "192.0.2.0"]);
+}
+
+#[test]
 fn displaced_partner_reports_the_first_holder_and_waits_if_it_requests_the_address() {
     let mut world = shared();
     world.edit(LATER, |facts| facts.load_balancer_ip = Some("192.0.2.0".into()));
