@@ -42,6 +42,8 @@ pub(crate) struct Links {
     pub(crate) has_stack: AtomicBool,
     /// The allocated addresses, from the Service controller. `None` until its initial sync is complete.
     pub(crate) holdings: watch::Sender<Option<Arc<Holdings>>>,
+    /// The `resourceVersion` of the ledger, from the stack controller's watch of ConfigMaps. `None` if it is missing.
+    pub(crate) ledger_version: watch::Sender<Option<String>>,
     pub(crate) fast_failover: FastFailover,
 }
 

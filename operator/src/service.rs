@@ -39,6 +39,7 @@ const BATCH: usize = 512;
 pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> anyhow::Result<()> {
     let mut watches = watch::all(&context, &stores).ready_chunks(BATCH);
     let mut configuration = links.configuration.subscribe();
+    let mut ledger_version = links.ledger_version.subscribe();
     let shutdown = context.shutdown.clone();
     let mut controller = Controller::new(&context, links);
     let mut trim_at = None;
@@ -54,6 +55,7 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> 
                     controller.configure(&configuration);
                 }
             }
+            Ok(()) = ledger_version.changed() => controller.ledger.handle_watched(ledger_version.borrow_and_update().clone()),
             Some(ledger) = controller.ledger.next() => controller.load_ledger(ledger),
             Some((key, outcome)) = controller.writer.next() => controller.handle_write(key, outcome),
             batch = watches.next() => match batch {

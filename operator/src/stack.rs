@@ -54,6 +54,7 @@ pub(crate) async fn run(context: Context, links: Arc<Links>, stores: Stores) -> 
                     span.get_or_insert_with(reconcile_span);
                     reconcile_at.at(Instant::now() + DEBOUNCE);
                 }
+                controller.publish_ledger_version();
                 continue;
             }
             changed = holdings.changed() => {

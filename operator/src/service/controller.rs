@@ -147,7 +147,6 @@ impl Controller {
                 self.sync.speakers = true;
                 self.announcements.schedule(self.next_scan);
             }
-            WatchEvent::Ledger(version) => self.ledger.handle_watched(version),
             WatchEvent::Serving(nodes) => {
                 (self.announcements.serving, self.sync.slices) = (nodes, true);
                 self.announcements.schedule(self.next_scan);

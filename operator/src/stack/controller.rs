@@ -17,7 +17,7 @@ use crate::wake::Wake;
 use configure::{Configured, Pass};
 use crds::condition::Reason;
 use crds::configuration::Configuration;
-use crds::names::object::{CONFIGURATION, CONFIGURATION_COPY, SPEAKER};
+use crds::names::object::{CONFIGURATION, CONFIGURATION_COPY, LEDGER, SPEAKER};
 use crds::{LoadBalancerStackSpec, schema};
 use operator_core::problems::Subject;
 use operator_core::stack::children::custom_resources::CrdAction;
@@ -103,6 +103,13 @@ impl Controller {
     /// Whether all kinds that exist from the start have been listed.
     pub(crate) fn is_synced(&self) -> bool {
         FROM_START.iter().all(|watched| self.cache.is_synced(*watched))
+    }
+
+    /// Passes the ledger's version to the Service controller, which thus needs no second watch of ConfigMaps.
+    pub(crate) fn publish_ledger_version(&self) {
+        let ledger = self.cache.get(Watched::Objects(Kind::ConfigMap), &self.context.namespace, LEDGER);
+        let version = ledger.and_then(|it| it["metadata"]["resourceVersion"].as_str()).map(str::to_owned);
+        self.links.ledger_version.send_if_modified(|known| std::mem::replace(known, version) != *known);
     }
 
     /// Clears the state that only saves requests, so that the next reconcile compares everything.
