@@ -54,8 +54,8 @@ impl Baseline {
         let platform = Platform { lab };
 
         Objects::list(lab)?.delete_all_but(lab, &self.objects)?;
-        platform.replace_spec(&self.spec)?;
         lab.kubectl(&["annotate", "nodes", "--all", &format!("{DRAIN}-")])?;
+        platform.replace_spec_approved(&self.spec)?;
         if !lab.observers().allocations().history().changes().is_empty() {
             // Without preemption, speakers remember the last owner of each address.
             platform.turn_on_preemption()?;

@@ -141,6 +141,7 @@ fn missing_from_certificate(lab: &Lab) -> Result<()> {
     })?;
 
     lab.observers().declare(|declared| declared.changes_everywhere = true);
+    platform.replace_spec_approved(&layer2_spec(ADDRESS))?;
     serve(&platform, &layer2_spec(ADDRESS))?;
     platform.wait_not_degraded()
 }

@@ -1,4 +1,5 @@
 //! A series of commits. `lbstack plan` predicts each one, and the cluster and a router must then match the prediction.
+//! A commit that the guard would hold back carries the approval that its plan has printed.
 
 use anyhow::{Context, Result, ensure};
 use e2e::lab::Lab;
@@ -75,6 +76,11 @@ impl Cluster<'_> {
         let plan: Value = serde_json::from_str(&plan)?;
         ensure!((exit, summary(&plan).as_str()) == (*code, *changes), "exit code {exit}: {plan:#}");
         ensure!(plan["notes"] == json!([]), "the plan has notes: {plan:#}");
+
+        if let Some(id) = plan["approval"]["id"].as_str() {
+            repository.manifests.spec["approved"] = json!(id);
+            repository.commit("Approve that")?;
+        }
 
         let session = self.session()?;
         let number = self.platform.active_configuration()?.number;
