@@ -163,11 +163,17 @@ fn hold_and_approve(platform: &Platform<'_>, shell: &Shell<'_>) -> Result<()> {
         Ok(())
     };
     until("the approved withdrawal", DEFAULT_TIMEOUT, || is_announced("False"))?;
-    gitops.flux().wait_ready(KUSTOMIZATION, &helm_release::push_values(platform, &installed)?, DEFAULT_TIMEOUT)?;
+
+    // The Service is now hidden, so the return of the implicit advertisement needs an approval too.
+    helm_release::push_values(platform, &installed)?;
+    let (_, message) = platform.wait_stalled("WouldWithdraw", DEFAULT_TIMEOUT)?;
+    ensure!(message.contains(&format!("hidden address {ADDRESS}")), "{message}");
+    is_announced("False")?;
+    let reverted = merge(&installed, &approval.replace(approval_id(&approval)?, approval_id(&message)?));
+    gitops.flux().wait_ready(KUSTOMIZATION, &helm_release::push_values(platform, &reverted)?, DEFAULT_TIMEOUT)?;
     until("the revert", DEFAULT_TIMEOUT, || is_announced("True"))
 }
 
 pub(crate) fn approval_id(text: &str) -> Result<&str> {
-    let mut words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
-    words.find(|word| word.starts_with("change-")).with_context(|| format!("no ID in {text}"))
+    e2e::platform::spec::approval_id(text).with_context(|| format!("no ID in {text}"))
 }

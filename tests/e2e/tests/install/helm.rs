@@ -360,7 +360,7 @@ fn turn_approval_off(platform: &Platform<'_>) -> Result<()> {
     spec["requireApproval"] = json!(false);
     platform.replace_spec(&spec)?;
     let (_, message) = platform.wait_stalled("ApprovalRequired", DEFAULT_TIMEOUT)?;
-    let id = message.split(' ').find(|word| word.starts_with("change-"));
+    let id = spec::approval_id(&message);
     spec["approved"] = json!(id.with_context(|| format!("the message names no ID: {message}"))?);
     platform.replace_spec_and_wait(&spec).map(drop)
 }
