@@ -115,7 +115,7 @@ impl Controller {
             let speakers = evaluation.spec.as_ref().map(daemonset::settings).unwrap_or_default();
             let nodes = observe::announcers(&self.cache, &self.context.namespace, &speakers, holdings);
             guard::apply(&mut evaluation, stack, active, &self.history, (holdings, &nodes));
-        } else if self.has_lost_configuration() && !holdings.by_address.is_empty() {
+        } else if self.has_lost_configuration() {
             missing::hold_after_loss(&mut evaluation, stack);
         }
         evaluation

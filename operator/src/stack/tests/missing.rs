@@ -131,7 +131,11 @@ async fn without_the_copy_only_the_last_stack_or_an_approved_one_becomes_active(
         let (accepted, mut mistyped) = (api.get(STACK).unwrap()["spec"].clone(), answering_on("eht0"));
         set_spec(&api, mistyped.clone());
         settle(&api).await;
-        let operator = restart_without(&api, operator, &[CONFIG, COPY]).await;
+        operator.kill();
+        [CONFIG, COPY].into_iter().for_each(|path| api.remove(path));
+        // Without a configuration, the allocator reports no holders.
+        let operator = Operator::start(&api).await;
+        settle(&api).await;
         assert_eq!(is(&api, "Stalled"), "True/ConfigurationLost");
         assert!(api.get(CONFIG).is_none() && api.get(SET).is_some());
 

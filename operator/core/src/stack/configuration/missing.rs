@@ -39,8 +39,8 @@ pub fn hold_after_loss(evaluation: &mut Evaluation, stack: Option<&Stack>) {
     let revision = last.and_then(|last| last.revision.as_ref()).map(|it| format!(" ({it})")).unwrap_or_default();
     let why = format!(
         "the ConfigMaps {CONFIGURATION} and {CONFIGURATION_COPY} are lost, so the guard cannot evaluate this configuration, \
-         and the speakers keep theirs. Restore one of the ConfigMaps, revert to the stack that was last \
-         accepted{revision}, or set spec.approved to {id}"
+         and the speakers keep theirs. Revert to the stack that was last accepted{revision}, or set \
+         spec.approved to {id}"
     );
     let object = stack.map(Stack::title).unwrap_or_default();
     evaluation.hold(None, ValidationError::new(object, "spec", Reason::ConfigurationLost, why));
