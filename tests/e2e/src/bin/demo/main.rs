@@ -211,7 +211,10 @@ fn drain(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str) ->
     narrator
         .run(&format!("kubectl -n {NAMESPACE} wait speaker/{owner} --for=jsonpath='{{.status.openConnections}}'=0"))?;
     narrator.run(&format!("kubectl annotate node {owner} {DRAIN}-"))?;
-    platform.wait_other_owner(address, &successor).map(drop)
+    platform.wait_standby(&owner, 1)?;
+    ensure!(platform.owner(address)? == successor, "expected the address to stay on node {successor}");
+    narrator.print(&format!("The address stays on node {successor}, so clients are not disturbed a second time."));
+    Ok(())
 }
 
 fn power_cut(platform: &Platform<'_>, narrator: &mut Narrator<'_>, address: &str) -> Result<()> {
