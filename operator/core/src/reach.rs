@@ -49,8 +49,6 @@ pub struct Advertisement<'a> {
     pub origin: Origin,
     /// The reason why the operator added it, if no user wrote it.
     pub implicit: &'a Option<String>,
-    /// Its `ipAddressPools`.
-    pub listed_pools: &'a [String],
     pub(crate) pools: Vec<PoolName>,
     services: Vec<Selector>,
     nodes: Vec<Selector>,
@@ -210,15 +208,15 @@ fn advertisements(content: &Content) -> Vec<Advertisement<'_>> {
     let selectors = |all: &[LabelSelector]| all.iter().map(|it| resolve::selector(it).ok()).collect::<Option<Vec<_>>>();
     let layer2 = content.l2_advertisements.iter().filter_map(|it| {
         let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
-        let (name, origin, implicit, listed_pools) = (&it.name, it.origin, &it.implicit, &it.spec.ip_address_pools);
+        let (name, origin, implicit) = (&it.name, it.origin, &it.implicit);
         let medium = Medium::Layer2 { interfaces: resolve::interfaces(&it.spec).ok()? };
-        Some(Advertisement { name, origin, implicit, listed_pools, pools: pools(&it.pools), services, nodes, medium })
+        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium })
     });
     let bgp = content.bgp_advertisements.iter().filter_map(|it| {
         let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
-        let (name, origin, implicit, listed_pools) = (&it.name, it.origin, &it.implicit, &it.spec.ip_address_pools);
+        let (name, origin, implicit) = (&it.name, it.origin, &it.implicit);
         let medium = Medium::Bgp { peers: &it.spec.peers };
-        Some(Advertisement { name, origin, implicit, listed_pools, pools: pools(&it.pools), services, nodes, medium })
+        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium })
     });
     layer2.chain(bgp).collect()
 }
