@@ -25,8 +25,8 @@ pub struct Args {
     /// without a class are served. A stack's spec.loadBalancerClass overrides it.
     #[arg(long, env = "LBSTACK_LOAD_BALANCER_CLASS", default_value = "", value_name = "NAME", value_parser = class)]
     pub load_balancer_class: String,
-    /// How long the objects of a deleted stack are kept. A stack that is created in that time, under any name, adopts
-    /// them.
+    /// How long the objects of a deleted stack are kept at least, even with onDeletion: Clear. A stack that is created in
+    /// that time, under any name, adopts them.
     #[arg(long, env = "LBSTACK_ADOPTION_SECONDS", default_value_t = 30, value_name = "SECONDS")]
     pub adoption_seconds: u32,
     /// Duration of the leader's Lease, from 10 to 60. The leader renews it five times in that time. A longer Lease

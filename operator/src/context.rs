@@ -22,7 +22,7 @@ pub(crate) struct Context {
     pub(crate) pod_name: Option<String>,
     /// The class to serve while there is no stack. Empty means Services without a class.
     pub(crate) load_balancer_class: String,
-    /// How long the objects of a deleted stack are kept.
+    /// How long the objects of a deleted stack are kept at least.
     pub(crate) adoption: Duration,
     /// Guards every write.
     pub(crate) fence: Fence,
