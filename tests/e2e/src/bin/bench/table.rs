@@ -14,6 +14,8 @@ const UNITS: [(&str, &str); 8] = [
     ("_ratio", " ×"),
 ];
 
+const SIGNIFICANT_DIGITS: usize = 3;
+
 /// A limit for one statistic of a series.
 #[derive(Clone, Copy)]
 pub(crate) enum Target {
@@ -23,6 +25,13 @@ pub(crate) enum Target {
     Worst(f64),
     /// The median is at least this.
     AtLeast(f64),
+}
+
+impl Target {
+    fn limit(self) -> f64 {
+        let (Self::Median(limit) | Self::Worst(limit) | Self::AtLeast(limit)) = self;
+        limit
+    }
 }
 
 /// The description, the series and the targets. The series `a/b` divides each sample of `a` by the matching one of `b`.
@@ -76,26 +85,46 @@ pub(crate) fn targets(series: &str, targets: &[Target], figure: Option<Figure>) 
 
 /// A value with the unit of its series. It has three significant digits, or all those before the decimal point.
 pub(crate) fn value(series: &str, value: f64) -> String {
-    let unit = UNITS.iter().find(|(end, _)| series.ends_with(end)).map_or("", |(_, unit)| unit);
-    let decimals = [100.0, 10.0, 1.0].iter().filter(|limit| value < **limit).count();
+    with_unit(series, &rounded(value, SIGNIFICANT_DIGITS))
+}
+
+/// Like [`value`], with more digits if rounding would make the value look equal to a limit that the figure misses.
+fn value_beside(series: &str, value: f64, missed: &[Target]) -> String {
+    let looks_equal = |digits| missed.iter().any(|target| rounded(target.limit(), digits) == rounded(value, digits));
+    let digits = (SIGNIFICANT_DIGITS..f64::DIGITS as usize).find(|digits| !looks_equal(*digits));
+    with_unit(series, &rounded(value, digits.unwrap_or(SIGNIFICANT_DIGITS)))
+}
+
+fn rounded(value: f64, digits: usize) -> String {
+    let whole_digits = format!("{:.0}", value.trunc()).trim_start_matches('0').len();
+    let decimals = digits.saturating_sub(whole_digits);
     let text = format!("{value:.decimals$}");
-    let mut text = if decimals > 0 { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text };
-    if decimals == 0 {
-        (1..text.len()).rev().skip(2).step_by(3).for_each(|position| text.insert(position, ','));
+    let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+
+    let mut grouped = whole.to_owned();
+    (1..whole.len()).rev().skip(2).step_by(3).for_each(|position| grouped.insert(position, ','));
+    match fraction.trim_end_matches('0') {
+        "" => grouped,
+        fraction => format!("{grouped}.{fraction}"),
     }
-    text + if series.contains('/') { " ×" } else { unit }
+}
+
+fn with_unit(series: &str, number: &str) -> String {
+    let unit = UNITS.iter().find(|(end, _)| series.ends_with(end)).map_or("", |(_, unit)| unit);
+    format!("{number}{}", if series.contains('/') { " ×" } else { unit })
 }
 
 /// The cells of a row: the description, the targets, the count, the median, the worst case and the benchmark.
 pub(crate) fn cells(results: &Results, (what, series, limits): &Row) -> [String; 6] {
     let figure = Figure::of(results, series);
     let source = series.split('/').next().and_then(|name| results.series.get(name));
+    let missed = Vec::from_iter(limits.iter().copied().filter(|target| figure.is_some_and(|it| !it.meets(*target))));
     [
         (*what).to_owned(),
         targets(series, limits, figure),
         figure.map_or(0, |figure| figure.count).to_string(),
-        figure.map_or_else(|| "not measured".to_owned(), |figure| value(series, figure.median)),
-        figure.map(|figure| value(series, figure.worst)).unwrap_or_default(),
+        figure.map_or_else(|| "not measured".to_owned(), |figure| value_beside(series, figure.median, &missed)),
+        figure.map(|figure| value_beside(series, figure.worst, &missed)).unwrap_or_default(),
         source.map(|source| format!("`{}`", source.benchmark)).unwrap_or_default(),
     ]
 }
@@ -117,6 +146,7 @@ mod tests {
         for (name, samples) in [
             ("outage_ms", [300.0, 1200.0, 400.0]),
             ("other_ms", [50.0, 600.0, 400.0]),
+            ("writes", [2.0, 2.003, 2.0]),
             ("throughput_percent", [90.0, 70.0, 85.0]),
         ] {
             results.series.insert(
@@ -143,6 +173,12 @@ mod tests {
     #[test]
     fn worst_throughput_is_the_lowest() {
         assert_eq!(row("throughput_percent", &[AtLeast(80.0)]), "median ≥ 80 % | 3 | 85 % | 70 % | `a b`");
+    }
+
+    #[test]
+    fn narrow_miss_gets_the_digits_that_show_it() {
+        assert_eq!(row("writes", &[Worst(2.0)]), "worst ≤ 2: **missed** | 3 | 2 | 2.003 | `a b`");
+        assert_eq!(row("writes", &[Median(2.0)]), "median ≤ 2 | 3 | 2 | 2 | `a b`");
     }
 
     #[test]
