@@ -56,7 +56,7 @@ pub enum Withheld {
     AnotherSpeaker,
 }
 
-/// The message for an address of [`crate::view::View::node_addresses`] that is withheld as in use.
+/// The message for an address of [`crate::view::Objects::node_addresses`] that is withheld as in use.
 #[must_use]
 pub fn explain_node_address(address: &NodeAddress) -> String {
     let alternative = if address.role == NodeRole::Gateway { "" } else { ", or set the pool's allowNodeAddresses" };

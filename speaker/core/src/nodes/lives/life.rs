@@ -72,7 +72,7 @@ pub(super) struct Life {
     has_ready_pod: bool,
 }
 
-/// A [`Life`] for the next speaker of this node. Other releases read this format.
+/// A `Life` for the next speaker of this node. Other releases read this format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SavedLife {
