@@ -6,7 +6,9 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
 /// A requested write such as `PATCH ipaddresspools/a`. A dry run has the suffix ` (try)`.
 type Wrote = String;
@@ -135,7 +137,9 @@ impl Api {
             return failure(422, "Invalid");
         }
         if query.contains("watch=true") {
-            return self.watch(&path, &query).await;
+            let limit = number_in(&query, "timeoutSeconds").map_or(Duration::MAX, Duration::from_secs);
+            let events = timeout(limit, self.watch(&path, &query)).await;
+            return events.unwrap_or_else(|_| Response::new(Body::empty()));
         }
         let body = body.collect_bytes().await.unwrap_or_default();
         let body: Value = serde_json::from_slice(&body).unwrap_or_default();
@@ -146,8 +150,7 @@ impl Api {
 
     /// Responds as soon as there are events and then ends. The client resumes from there.
     async fn watch(&self, path: &str, query: &str) -> Response<Body> {
-        let since = query.split('&').find_map(|p| p.strip_prefix("resourceVersion=")).and_then(|v| v.parse().ok());
-        let since: u64 = since.unwrap_or_default();
+        let since = number_in(query, "resourceVersion").unwrap_or_default();
         loop {
             let mut waiting = pin!(self.changed.notified());
             waiting.as_mut().enable();
@@ -216,6 +219,10 @@ impl Api {
         let stored = store(&mut state, &target, merged);
         if is_lost { failure(500, "Lost") } else { ok(&stored) }
     }
+}
+
+fn number_in(query: &str, parameter: &str) -> Option<u64> {
+    query.split('&').find_map(|pair| pair.strip_prefix(parameter)?.strip_prefix('=')?.parse().ok())
 }
 
 fn describe(method: &Method, target: &str, is_status: bool, is_trial: bool) -> Wrote {
