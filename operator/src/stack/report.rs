@@ -89,7 +89,7 @@ pub(crate) struct Outcome<'a> {
 pub(crate) struct Reporter {
     context: Context,
     writer: Writer,
-    /// The time of each object's last status write, by UID.
+    /// The time of each object's last status write within [`SPACING`], by UID.
     written: BTreeMap<String, Instant>,
     /// Each stack's status before a failed write, by UID. The write may have taken effect, and then needs its event.
     unanswered: BTreeMap<String, LoadBalancerStackStatus>,
@@ -296,7 +296,7 @@ impl Reporter {
         }
         match self.writer.status(&stacks(), &stack.object, &json!(wanted)).await {
             Ok(written) => {
-                self.written.insert(stack.uid.clone(), Instant::now());
+                self.record_write(&stack.uid);
                 let is_edited = cache.wrote(Watched::Stacks, written);
                 let before = self.unanswered.remove(&stack.uid);
                 self.emit_events(stack, before.as_ref().unwrap_or(&stack.status), wanted);
@@ -377,7 +377,7 @@ impl Reporter {
         }
         match self.writer.status(&resource_of(id.kind), object, wanted).await {
             Ok(written) => {
-                self.written.insert(uid.to_owned(), Instant::now());
+                self.record_write(uid);
                 let is_own = id.namespace == self.context.namespace;
                 let watched = if is_own { Watched::Objects(id.kind) } else { Watched::Elsewhere(id.kind) };
                 self.wake.at(cache.wrote(watched, written).then(Instant::now));
@@ -388,6 +388,12 @@ impl Reporter {
                 self.wake.at(Instant::now() + RETRY);
             }
         }
+    }
+
+    fn record_write(&mut self, uid: &str) {
+        let now = Instant::now();
+        self.written.retain(|_, last| now < *last + SPACING);
+        self.written.insert(uid.to_owned(), now);
     }
 
     /// Returns the earliest time for the object's next status write, if that is in the future.

@@ -104,7 +104,7 @@ impl Reporter {
             return false;
         }
 
-        self.written.insert(uid.to_owned(), Instant::now());
+        self.record_write(uid);
         match self.writer.merge_status(&metallb_resource(Kind::IPAddressPool), pool, counters).await {
             Err(error) if !error.is_not_found() => {
                 tracing::info!(%error, "cannot write the counters of a pool; retrying");

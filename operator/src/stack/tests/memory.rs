@@ -27,5 +27,6 @@ fn memory_levels_off_over_200_commits() {
     let [first, second] =
         [100..200, 200..300].map(|commits| allocation_counter::measure(|| runtime.block_on(apply(&api, commits))));
     println!("the heap has grown by {} bytes, and then by {}", first.bytes_current, second.bytes_current);
-    assert!(operator.number() >= 200 && second.bytes_current < 10_000);
+    // The limit is ten bytes for each commit.
+    assert!(operator.number() >= 200 && second.bytes_current < 1_000);
 }
