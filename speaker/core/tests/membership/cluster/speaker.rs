@@ -33,6 +33,8 @@ pub(super) struct Speaker {
     link: Link,
     membership: Membership,
     nodes: Nodes,
+    /// The next deadline of `nodes`. Finding it scans every node, and only an observation changes it.
+    nodes_timeout: Option<Instant>,
     /// The last input that membership was given.
     input: Option<Arc<MembershipInput>>,
     announcer: Announcer,
@@ -71,6 +73,7 @@ impl Speaker {
             },
             membership: Membership::new(start, site.keyring.clone(), now),
             nodes: Nodes::new(node.clone(), Boot(boot)),
+            nodes_timeout: None,
             input: None,
             announcer: Announcer::new(now),
             responder: Responder::new(site::mac(number), boot),
@@ -108,7 +111,7 @@ impl Speaker {
             self.membership.handle_timeout(now);
             self.drain(site, now);
         }
-        if is_due(self.nodes.poll_timeout()) {
+        if is_due(self.nodes_timeout) {
             self.handle_site(site, now);
         }
         let ticks = self.next_tick <= now;
@@ -129,7 +132,7 @@ impl Speaker {
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         let timeouts = [
             self.membership.poll_timeout(),
-            self.nodes.poll_timeout(),
+            self.nodes_timeout,
             self.announcer.poll_timeout(),
             self.responder.poll_timeout(),
         ];
@@ -176,6 +179,7 @@ impl Speaker {
         let own = OwnFacts { is_ready: true, ..OwnFacts::default() };
         let seen = nodes::Observation { objects, speakers, membership, links, health, own };
         let nodes = &self.nodes.handle_observation(&seen, now);
+        self.nodes_timeout = self.nodes.poll_timeout();
         self.announcer.handle_observation(&Observation { nodes, health, membership, links }, now);
 
         if self.input.replace(Arc::clone(&nodes.membership)) != self.input {
