@@ -89,7 +89,7 @@ pub(crate) struct Outcome<'a> {
 pub(crate) struct Reporter {
     context: Context,
     writer: Writer,
-    /// The time of each object's last status write within [`SPACING`], by UID.
+    /// The time of each object's last status write, by UID. Each write drops the entries older than [`SPACING`].
     written: BTreeMap<String, Instant>,
     /// Each stack's status before a failed write, by UID. The write may have taken effect, and then needs its event.
     unanswered: BTreeMap<String, LoadBalancerStackStatus>,

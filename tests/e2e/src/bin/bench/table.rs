@@ -96,6 +96,10 @@ fn value_beside(series: &str, value: f64, missed: &[Target]) -> String {
 }
 
 fn rounded(value: f64, digits: usize) -> String {
+    if value < 0.0 {
+        return format!("-{}", rounded(-value, digits));
+    }
+
     let whole_digits = format!("{:.0}", value.trunc()).trim_start_matches('0').len();
     let decimals = digits.saturating_sub(whole_digits);
     let text = format!("{value:.decimals$}");
@@ -188,7 +192,7 @@ mod tests {
 
     #[test]
     fn values_have_three_significant_digits_and_grouped_thousands() {
-        let texts = [0.0, 0.4567, 1.706, 19.04, 99.97, 310.6, 1_234_567.0].map(|number| value("count", number));
-        assert_eq!(texts, ["0", "0.457", "1.71", "19", "100", "311", "1,234,567"]);
+        let texts = [0.0, 0.4567, 1.706, 19.04, 99.97, 310.6, 1_234_567.0, -123.0].map(|number| value("count", number));
+        assert_eq!(texts, ["0", "0.457", "1.71", "19", "100", "311", "1,234,567", "-123"]);
     }
 }
