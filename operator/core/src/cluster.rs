@@ -131,6 +131,8 @@ pub struct SpeakerSummary {
     pub addresses: Vec<IpAddr>,
     /// The speaker cannot reach all other speakers.
     pub is_partly_connected: bool,
+    /// The speaker is of release 0.8.0, which does not publish its node's boot.
+    pub is_previous_release: bool,
 }
 
 impl SpeakerSummary {
@@ -151,6 +153,7 @@ impl SpeakerSummary {
             interfaces: status.member.as_ref().map(|member| member.interfaces.clone()),
             addresses: bound.filter_map(|it| it.address.parse().ok()).collect(),
             is_partly_connected: crds::condition::get(&status.conditions, ConditionType::MembershipPartial).is_some(),
+            is_previous_release: status.member.as_ref().is_some_and(|member| member.boot.is_none()),
         }
     }
 }

@@ -34,6 +34,7 @@ const TESTS: &[(&str, Test)] = &[
     ("long::production_keeps_every_flow @cilium @cilium-dsr", |lab| keeps_flows(lab, "Production")),
     ("long::recommended_keeps_every_flow", |lab| keeps_flows(lab, "Recommended")),
     ("long::address_follows_a_new_pod_unless_that_breaks_a_flow", follows_new_pod),
+    ("long::end_of_preemption_moves_no_address_to_its_pod", end_of_preemption),
     ("long::crash_of_a_speaker_is_an_ordinary_failover_while_the_kubelets_port_is_closed", closed_kubelet_port),
 ];
 
@@ -44,6 +45,8 @@ const CONNECTIONS_PER_SERVICE: usize = 6;
 const INTERVAL: Duration = Duration::from_millis(200);
 /// An address that moves has done so by then.
 const WATCH: Duration = Duration::from_secs(4);
+/// The condition `Announced` stays true for this long after the last report of an address.
+const ANNOUNCE_GRACE: Duration = Duration::from_secs(10);
 
 fn keeps_flows(lab: &Lab, profile: &str) -> Result<()> {
     let platform = start(lab, profile, &[("on-a", "a"), ("on-b", "b")])?;
@@ -156,6 +159,24 @@ fn follows_new_pod(lab: &Lab) -> Result<()> {
     lab.log(format_args!("a stalled speaker, and the address's return: {report}"));
     ensure!(report.failed() == 0 && platform.owner(&tcp.to_string())? == "c", "{report}");
     Ok(())
+}
+
+/// The addresses were allocated under preemption, so most of them are not with their pod.
+fn end_of_preemption(lab: &Lab) -> Result<()> {
+    let platform = start(lab, "Recommended", &[("web", "a")])?;
+    platform.patch_spec_and_wait(&json!({"speakers": {"preempt": true}}))?;
+    let names = ["one", "two", "three", "four"];
+    let addresses = names.iter().map(|name| expose(&platform, name, workload::service(APPS, "web")));
+    let addresses: Vec<IpAddr> = addresses.collect::<Result<_>>()?;
+    let owners = || addresses.iter().map(|address| platform.owner(&address.to_string())).collect::<Result<Vec<_>>>();
+    let before = owners()?;
+    ensure!(before.iter().any(|owner| owner != "a"), "every address is with the pod already");
+
+    platform.patch_spec_and_wait(&json!({"speakers": {"preempt": null}}))?;
+    sleep(ANNOUNCE_GRACE + WATCH);
+    let after = owners()?;
+    ensure!(after == before, "{before:?} became {after:?}");
+    names.into_iter().try_for_each(|name| platform.wait_reason((APPS, name), ANNOUNCED, "Announced").map(drop))
 }
 
 /// With a firewall that admits only gossip, a silent kubelet says nothing about its node, so no address may wait for it.

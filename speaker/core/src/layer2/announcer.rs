@@ -181,6 +181,8 @@ impl Announcer {
         let owners_unverified = view.may_be_outdated
             || health.has_unconfirmed_endpoints
             || membership.snapshot().is_some_and(|it| it.has_unverified_owners(&view.node, &view.members));
+        let reported = &self.emitted.announcements.clone().unwrap_or_default();
+        self.ownership.handle_preemption(view, reported);
         self.ownership.handle_view(view, membership.snapshot(), now);
         self.ownership.handle_verification(owners_unverified, now);
         let is_starting = self.unused.handle_own_node(view, health, owners_unverified);
@@ -198,7 +200,7 @@ impl Announcer {
 
         let previous = self.emitted.announcements.take();
         self.emitted.elected.elect(view, owners, addresses);
-        let (elected, reported) = (&self.emitted.elected, &previous.clone().unwrap_or_default());
+        let elected = &self.emitted.elected;
         self.ownership
             .handle_election(&Election { view, owners, addresses, elected, reported, owners_unverified }, now);
         // A preemption that has failed starts again in the next election.

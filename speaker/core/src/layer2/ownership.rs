@@ -64,6 +64,8 @@ pub struct Ownership {
     incarnations: BTreeMap<NodeName, Option<Incarnation>>,
     /// The addresses of the previous speaker on this node, until a view has preemption off.
     inherited: Option<Arc<[IpAddr]>>,
+    /// Whether preemption was on in the last view.
+    preempts: bool,
     /// Whether membership has ever let this process answer.
     has_joined: bool,
     /// Whether the owners were unverified in the last election.
@@ -104,6 +106,17 @@ impl Ownership {
     /// Takes the addresses that the previous speaker on this node owned.
     pub fn handle_inherited(&mut self, addresses: Arc<[IpAddr]>) {
         self.inherited = Some(addresses);
+    }
+
+    /// Makes this node the owner of the addresses that it answers for, if the view turns preemption off. No responder
+    /// would report them as taken again, so the election would move them to their pods.
+    pub fn handle_preemption(&mut self, view: &View, reported: &Announcements) {
+        let has_preempted = std::mem::replace(&mut self.preempts, !view.configuration.settings.addresses_stay);
+        if has_preempted && !self.preempts && self.has_joined {
+            for address in reported.announced() {
+                self.states.change(address, |state| state.owner = Owner::Local(Take::AtOnce));
+            }
+        }
     }
 
     /// Takes [`Election::owners_unverified`] before an election.

@@ -1,20 +1,18 @@
-//! Turns preemption off in two steps.
+//! Keeps the preference for pods from the speakers of release 0.8.0 during an upgrade.
 //!
-//! A speaker that preempts records no owners. If it got the preference for pods together with non-preemption, it would
-//! treat each address as one without an owner, and move it to its pods. That move would break open connections.
+//! Such a speaker does not record itself as the owner of the addresses that it took while preemption was on. With the
+//! preference, it would stop reporting them, and its replacement would move them to their pods and break open connections.
 
-use crate::stack::rollout::Participant;
-use crds::configuration::{Configuration, Content};
+use crate::cluster::SpeakerSummary;
+use crds::configuration::Content;
 
-/// Leaves the preferences out of `wanted` until every live speaker uses a configuration without preemption.
-pub fn defer_preferences(wanted: &mut Content, active: &Configuration, nodes: &[Participant]) {
-    let settings = &active.content.speakers;
-    if settings.returns_to_preferred {
-        return;
-    }
-
-    let records_owners = |node: &Participant| settings.addresses_stay && node.configuration == active.number;
-    if !nodes.iter().filter(|node| node.is_live).all(records_owners) {
+/// Leaves new preferences out of `wanted` until each of the `live` speakers is of this release.
+pub fn defer_preferences<'a>(
+    wanted: &mut Content,
+    active: &Content,
+    mut live: impl Iterator<Item = &'a SpeakerSummary>,
+) {
+    if !active.speakers.returns_to_preferred && live.any(|speaker| speaker.is_previous_release) {
         wanted.speakers.returns_to_preferred = false;
     }
 }
@@ -22,7 +20,10 @@ pub fn defer_preferences(wanted: &mut Content, active: &Configuration, nodes: &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeMap;
+    use crds::speaker::{MemberRecord, SpeakerStatus};
+
+    const OLD: Option<&str> = None;
+    const NEW: Option<&str> = Some("1");
 
     fn content(addresses_stay: bool, returns_to_preferred: bool) -> Content {
         let mut content = Content::default();
@@ -31,31 +32,28 @@ mod tests {
         content
     }
 
-    /// The default settings as they become active, after `active` with the number 2.
-    fn after(active: Content, speakers: &[(u64, bool)]) -> Content {
-        let node = |&(configuration, is_live): &(u64, bool)| Participant {
-            node: String::new(),
-            is_live,
-            is_counted: true,
-            configuration,
-            sessions: BTreeMap::new(),
+    /// The default settings as they become active after `active`, with speakers that publish these boots.
+    fn after(active: &Content, boots: &[Option<&str>]) -> Content {
+        let speaker = |boot: &Option<&str>| {
+            let member = MemberRecord { boot: boot.map(str::to_owned), ..MemberRecord::default() };
+            SpeakerSummary::of(&SpeakerStatus { member: Some(member), ..SpeakerStatus::default() })
         };
-        let active = Configuration { number: 2, content: active, ..Configuration::default() };
         let mut wanted = content(true, true);
-        defer_preferences(&mut wanted, &active, &Vec::from_iter(speakers.iter().map(node)));
+        defer_preferences(&mut wanted, active, Vec::from_iter(boots.iter().map(speaker)).iter());
         wanted
     }
 
     #[test]
-    fn preferences_wait_until_every_live_speaker_records_owners() {
-        assert_eq!(after(content(false, false), &[(2, true), (2, true)]), content(true, false));
-        assert_eq!(after(content(true, false), &[(2, true), (1, true)]), content(true, false));
-        assert_eq!(after(content(true, false), &[(2, true), (1, false)]), content(true, true));
+    fn preferences_wait_until_every_live_speaker_is_upgraded() {
+        assert_eq!(after(&content(false, false), &[OLD, OLD]), content(true, false));
+        assert_eq!(after(&content(true, false), &[NEW, OLD]), content(true, false));
+        assert_eq!(after(&content(true, false), &[NEW, NEW]), content(true, true));
+        assert_eq!(after(&content(false, false), &[NEW, NEW]), content(true, true));
     }
 
     #[test]
     fn first_install_and_active_preferences_do_not_wait() {
-        assert_eq!(after(content(false, false), &[]), content(true, true));
-        assert_eq!(after(content(true, true), &[(1, true)]), content(true, true));
+        assert_eq!(after(&content(false, false), &[]), content(true, true));
+        assert_eq!(after(&content(true, true), &[OLD]), content(true, true));
     }
 }

@@ -24,6 +24,25 @@ fn newly_allocated_address_is_probed_and_reported_once_unanswered() {
 }
 
 #[test]
+fn node_owns_the_addresses_that_it_answers_for_when_preemption_ends() {
+    for (is_silenced, expected) in [(false, vec![ip("x")]), (true, vec![])] {
+        let mut world = World::started();
+        world.give("x", 1, Some(ME));
+        world.give("y", 1, Some(OTHER));
+        world.event(&Output::Taken { address: ip("x") });
+        world.update();
+        let wanted = [(ip("x"), Some(world.take("x"))), (ip("y"), None)];
+
+        for view in [empty_view(false), empty_view(true)] {
+            world.ownership.handle_preemption(&view, &world.reported);
+            world.ownership.handle_wanted(&view, wanted, is_silenced, world.now);
+        }
+        let owned = world.ownership.current_owners(&empty_view(true), &[ip("x"), ip("y")]);
+        assert_eq!(Vec::from_iter(owned.into_keys()), expected, "silenced: {is_silenced}");
+    }
+}
+
+#[test]
 fn address_is_reported_if_owners_become_unverified_just_after_it_was_taken() {
     let mut world = World::started();
     world.give("x", 1, Some(ME));
