@@ -69,7 +69,9 @@ const FROM_0_8: &[(&str, Test)] = &[
     ("long::from_0_8_and_back_no_open_connection_breaks", open_connections_from_0_8),
 ];
 
-pub(crate) const SUITE: Suite = Suite { name: "upgrade", areas: &[("releases", FROM_0_8)], lab: || RELEASE_0_8.lab() };
+/// The earlier release is built without optimization, so four of these labs side by side would starve each other.
+pub(crate) const SUITE: Suite =
+    Suite { name: "upgrade", areas: &[("releases @alone", FROM_0_8)], lab: || RELEASE_0_8.lab() };
 
 /// The switches make the release store and send the optional parts of its formats.
 fn and_back(lab: &Lab, release: Release) -> Result<()> {
