@@ -67,6 +67,12 @@ impl Figure {
             Target::AtLeast(least) => self.median >= least,
         }
     }
+
+    /// The median and the worst case, with the digits that show a narrow miss of one of the targets.
+    pub(crate) fn texts(self, series: &str, targets: &[Target]) -> [String; 2] {
+        let missed = Vec::from_iter(targets.iter().copied().filter(|target| !self.meets(*target)));
+        [self.median, self.worst].map(|value| value_beside(series, value, &missed))
+    }
 }
 
 /// The targets of a series, each marked if the figure misses it.
@@ -84,7 +90,7 @@ pub(crate) fn targets(series: &str, targets: &[Target], figure: Option<Figure>) 
 }
 
 /// A value with the unit of its series. It has three significant digits, or all those before the decimal point.
-pub(crate) fn value(series: &str, value: f64) -> String {
+fn value(series: &str, value: f64) -> String {
     with_unit(series, &rounded(value, SIGNIFICANT_DIGITS))
 }
 
@@ -122,13 +128,14 @@ fn with_unit(series: &str, number: &str) -> String {
 pub(crate) fn cells(results: &Results, (what, series, limits): &Row) -> [String; 6] {
     let figure = Figure::of(results, series);
     let source = series.split('/').next().and_then(|name| results.series.get(name));
-    let missed = Vec::from_iter(limits.iter().copied().filter(|target| figure.is_some_and(|it| !it.meets(*target))));
+    let [median, worst] =
+        figure.map_or_else(|| ["not measured".to_owned(), String::new()], |it| it.texts(series, limits));
     [
         (*what).to_owned(),
         targets(series, limits, figure),
         figure.map_or(0, |figure| figure.count).to_string(),
-        figure.map_or_else(|| "not measured".to_owned(), |figure| value_beside(series, figure.median, &missed)),
-        figure.map(|figure| value_beside(series, figure.worst, &missed)).unwrap_or_default(),
+        median,
+        worst,
         source.map(|source| format!("`{}`", source.benchmark)).unwrap_or_default(),
     ]
 }

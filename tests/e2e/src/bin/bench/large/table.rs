@@ -7,9 +7,12 @@ use crds::speaker::Protocol;
 
 use crate::results::Results;
 use crate::table::Target::{self, Median, Worst};
-use crate::table::{Figure, markdown, targets, value};
+use crate::table::{Figure, markdown, targets};
 
 const PROTOCOLS: [Protocol; 2] = [Protocol::Layer2, Protocol::Bgp];
+
+/// The series name that gives the growth its unit.
+const GROWTH: &str = "growth_ratio";
 
 /// The limit for the largest cluster.
 #[derive(Clone, Copy)]
@@ -65,14 +68,11 @@ fn measured(results: &Results, protocol: Protocol) -> impl Iterator<Item = (usiz
 }
 
 /// The number of samples, and then the median and the worst case of each figure.
-fn cells(name: &str, figures: &[Option<Figure>]) -> Vec<String> {
+fn cells(name: &str, figures: &[Option<Figure>], limits: &[Target]) -> Vec<String> {
     let count = figures.iter().flatten().map(|figure| figure.count).min().unwrap_or_default();
     let both = |it: Figure| {
-        if it.count == 1 {
-            value(name, it.median)
-        } else {
-            format!("{} ({})", value(name, it.median), value(name, it.worst))
-        }
+        let [median, worst] = it.texts(name, limits);
+        if it.count == 1 { median } else { format!("{median} ({worst})") }
     };
     let cells = figures.iter().map(|figure| figure.map_or_else(|| "not measured".to_owned(), both));
     [count.to_string()].into_iter().chain(cells).collect()
@@ -88,7 +88,7 @@ pub(crate) fn by_protocol(results: &Results) -> Option<String> {
     let nodes = *sizes.first().filter(|_| sizes.len() == 1)?;
     let rows = ROWS.iter().map(|(what, name, _)| {
         let figures = PROTOCOLS.map(|protocol| Figure::of(results, &series(protocol, nodes, name)));
-        [vec![(*what).to_owned()], cells(name, &figures)].concat()
+        [vec![(*what).to_owned()], cells(name, &figures, &[])].concat()
     });
     Some(markdown(&[&format!("at {nodes} nodes"), "samples", "layer 2", "BGP"], rows))
 }
@@ -101,17 +101,39 @@ fn by_size(results: &Results, protocol: Protocol) -> Option<String> {
         let (first, last) = (figures[0], figures[figures.len() - 1]);
         let growth = first.zip(last).filter(|(first, _)| first.median > 0.0);
         let growth = growth.map(|(first, last)| Figure { median: last.median / first.median, ..last });
-        let goal = match *goal {
-            Goal::Always(target) => targets(name, &[target], last),
-            Goal::With(only, target) if only == protocol => targets(name, &[target], last),
-            Goal::Growth(most) => targets("growth_ratio", &[Median(most)], growth).replace("median", "growth"),
-            Goal::None | Goal::With(..) => String::new(),
+        let (limits, growth_limits) = match *goal {
+            Goal::Always(target) => (vec![target], vec![]),
+            Goal::With(only, target) if only == protocol => (vec![target], vec![]),
+            Goal::Growth(most) => (vec![], vec![Median(most)]),
+            Goal::None | Goal::With(..) => (vec![], vec![]),
         };
-        let growth = growth.map(|growth| value("growth_ratio", growth.median)).unwrap_or_default();
-        [vec![(*what).to_owned(), goal], cells(name, &figures), vec![growth]].concat()
+        let goal = targets(name, &limits, last) + &targets(GROWTH, &growth_limits, growth).replace("median", "growth");
+        let [growth, _] = growth.map(|growth| growth.texts(GROWTH, &growth_limits)).unwrap_or_default();
+        [vec![(*what).to_owned(), goal], cells(name, &figures, &limits), vec![growth]].concat()
     };
     let mut header = vec!["what".to_owned(), format!("target at {largest} nodes"), "samples".to_owned()];
     header.extend(sizes.iter().map(|nodes| format!("{nodes} nodes")).chain(["growth".to_owned()]));
     let table = markdown(&Vec::from_iter(header.iter().map(String::as_str)), ROWS.iter().map(row));
     Some(with_commits(&table, commits))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::results::Series;
+
+    #[test]
+    fn narrow_miss_gets_the_digits_that_show_it() {
+        let mut results = Results::default();
+        for (nodes, name, sample) in
+            [(10, "death_s", 0.4), (100, "death_s", 0.5002), (10, "burst_s", 2.0), (100, "burst_s", 20.04)]
+        {
+            let samples = Series { benchmark: "large".to_owned(), commit: "abc".to_owned(), samples: vec![sample] };
+            results.series.insert(series(Protocol::Layer2, nodes, name), samples);
+        }
+
+        let table = by_size(&results, Protocol::Layer2).unwrap();
+        assert!(table.contains("| median ≤ 0.5 s: **missed** | 1 | 0.4 s | 0.5002 s | 1.25 × |"), "{table}");
+        assert!(table.contains("| growth ≤ 10 ×: **missed** | 1 | 2 s | 20 s | 10.02 × |"), "{table}");
+    }
 }
