@@ -32,7 +32,7 @@ pub use lists::{Lists, SavedList};
 use network::Network;
 use self_test::{Faults, Plan};
 
-/// The most hops that a segment takes between nodes.
+/// The most hops that a segment gets when it arrives. A missed last hop adds one.
 const MAX_HOPS: u8 = 8;
 /// The TTL of a segment after its last hop. Hosts start at 64, 128 or 255, so no client's packet arrives near it.
 const LAST_HOP: u8 = 175;
@@ -195,14 +195,19 @@ fn relay_on(table: &mut Table, network: &Network<'_>) {
     // spare hop takes it one node further.
     let hops = u8::try_from(network.round_trip()).unwrap_or(MAX_HOPS).min(MAX_HOPS);
     let so_far_valid = Match::HopLimitIn(family, LAST_HOP + 1..=LAST_HOP + MAX_HOPS);
-    let one_hop_before = |last: u8| vec![Match::HopLimitIn(family, last + 1..=last + 1)];
+    // Speakers update their rules at different times. If the node that should have made the last hop had its target in
+    // the ring, this node makes that hop, although the segment has none left.
+    let last_hop_to = |last| {
+        let lowest = if network.leaves_out(last) { LAST_HOP } else { LAST_HOP + 1 };
+        Match::HopLimitIn(family, lowest..=LAST_HOP + 1)
+    };
 
     for set in Vec::from_iter(table.sets.keys().copied()) {
         let rules = match set.content {
             Content::LastHop(index, last) if index == link.index => vec![
                 // A segment that this node finds invalid goes on to the rules below, which keep it from causing a reset.
-                ([one_hop_before(LAST_HOP), vec![Match::New]].concat(), Action::PassTo(last)),
-                (one_hop_before(LAST_INVALID_HOP), Action::PassTo(last)),
+                (vec![last_hop_to(last), Match::New], Action::PassTo(last)),
+                (vec![Match::HopLimitIn(family, LAST_INVALID_HOP + 1..=LAST_INVALID_HOP + 1)], Action::PassTo(last)),
             ],
             Content::RelayedTo(index, next) if index == link.index => vec![
                 (vec![Match::HopLimitNotIn(family, RELAYED)], Action::SetHopLimit(family, LAST_HOP + hops)),

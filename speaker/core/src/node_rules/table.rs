@@ -114,7 +114,7 @@ pub enum Content {
     Aggregates(u8),
     /// The addresses whose replies go to the gateway with this number.
     ViaGateway(usize),
-    /// Like [`Content::RelayedTo`] for segments that have one hop left. It sorts first, because its rules must come first.
+    /// Like [`Content::RelayedTo`] for segments that have at most one hop left. It sorts first, because its rules must come first.
     LastHop(u32, IpAddr),
     /// The addresses whose unknown segments go from the interface with this index to this neighbor.
     RelayedTo(u32, IpAddr),

@@ -84,6 +84,11 @@ impl<'a> Network<'a> {
         self.neighbors.len() - self.outside_ring.len() + 1
     }
 
+    /// Whether the neighbor with this address is outside the ring.
+    pub(super) fn leaves_out(&self, address: IpAddr) -> bool {
+        self.outside_ring.iter().any(|node| self.neighbors[node].address == address)
+    }
+
     /// The hops that take a segment once around the ring. The ring of another node may include a neighbor that this
     /// node leaves out or has not heard of, because speakers see a node come and go at different times.
     pub(super) fn round_trip(&self) -> usize {

@@ -245,6 +245,36 @@ fn node_whose_speaker_is_down_gets_the_last_hop_while_its_kubelet_answers() {
     assert_eq!(world.observe().path(2, 64), [1, 3]);
 }
 
+/// Each speaker writes its table at another moment, both when a speaker stops and when it returns.
+#[test]
+fn node_whose_speaker_is_down_is_reached_while_another_node_has_it_in_the_ring() {
+    for nodes in 3..=7 {
+        let mut world = World::new(nodes);
+        let all = Vec::from_iter(1..=nodes);
+        let with_speaker = world.move_to(&all).speakers.clone();
+        world.view.members.get_mut(&name(1)).unwrap().liveness = Liveness::Dead;
+        world.running.insert(name(1));
+        world.observe().speakers.insert(1, Default::default());
+
+        for other in 2..=nodes {
+            let current = world.speakers.insert(other, with_speaker[&other].clone()).unwrap();
+            for first in 2..=nodes {
+                let path = world.path(first, 64);
+                assert_eq!(path.last(), Some(&1), "{nodes} nodes, {other} differs, from {first}: {path:?}");
+            }
+            world.speakers.insert(other, current);
+        }
+    }
+}
+
+#[test]
+fn two_nodes_outside_the_ring_pass_a_segment_between_them_only_once() {
+    let mut world = World::new(4);
+    let taken_out = Arc::make_mut(&mut world.move_to(&[1, 2]).view.taken_out);
+    taken_out.extend([3, 4].map(|node| (name(node), OwnPods::Failing)));
+    assert_eq!(world.observe().path(1, 64), [2, 3, 4]);
+}
+
 #[test]
 fn dead_node_gets_the_last_hop_while_it_has_all_pods() {
     let mut world = World::new(3);
