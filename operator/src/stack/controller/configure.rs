@@ -122,9 +122,8 @@ impl Controller {
             let nodes = observe::announcers(&self.cache, &self.context.namespace, &speakers, holdings);
             guard::apply(&mut evaluation, stack, &active.content, &self.history, (holdings, &nodes));
             if let Some(wanted) = &mut evaluation.content {
-                let live = self.participants(holdings).into_iter().filter(|it| it.is_live);
-                let live = live.filter_map(|it| self.cache.speakers.get(&it.node));
-                preemption::defer_preferences(wanted, &active.content, live);
+                let participants = self.participants(holdings);
+                preemption::defer_preferences(wanted, &active.content, &participants, &self.cache.speakers);
             }
         } else if self.has_lost_configuration() {
             missing::hold_after_loss(&mut evaluation, stack);

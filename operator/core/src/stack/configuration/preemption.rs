@@ -4,14 +4,18 @@
 //! preference, it would stop reporting them, and its replacement would move them to their pods and break open connections.
 
 use crate::cluster::SpeakerSummary;
+use crate::stack::rollout::Participant;
 use crds::configuration::Content;
+use std::collections::BTreeMap;
 
-/// Leaves new preferences out of `wanted` until each of the `live` speakers is of this release.
-pub fn defer_preferences<'a>(
+/// Leaves new preferences out of `wanted` until every live speaker is of this release.
+pub fn defer_preferences(
     wanted: &mut Content,
     active: &Content,
-    mut live: impl Iterator<Item = &'a SpeakerSummary>,
+    nodes: &[Participant],
+    speakers: &BTreeMap<String, SpeakerSummary>,
 ) {
+    let mut live = nodes.iter().filter(|it| it.is_live).filter_map(|it| speakers.get(&it.node));
     if !active.speakers.returns_to_preferred && live.any(|speaker| speaker.is_previous_release) {
         wanted.speakers.returns_to_preferred = false;
     }
@@ -22,8 +26,12 @@ mod tests {
     use super::*;
     use crds::speaker::{MemberRecord, SpeakerStatus};
 
-    const OLD: Option<&str> = None;
-    const NEW: Option<&str> = Some("1");
+    /// The boot that a speaker publishes, and whether the speaker is live.
+    type Speaker = (Option<&'static str>, bool);
+
+    const OLD: Speaker = (None, true);
+    const OLD_AND_DOWN: Speaker = (None, false);
+    const NEW: Speaker = (Some("1"), true);
 
     fn content(addresses_stay: bool, returns_to_preferred: bool) -> Content {
         let mut content = Content::default();
@@ -32,14 +40,19 @@ mod tests {
         content
     }
 
-    /// The default settings as they become active after `active`, with speakers that publish these boots.
-    fn after(active: &Content, boots: &[Option<&str>]) -> Content {
-        let speaker = |boot: &Option<&str>| {
+    /// The default settings as they become active after `active`, with these speakers.
+    fn after(active: &Content, speakers: &[Speaker]) -> Content {
+        let (mut nodes, mut summaries) = (Vec::new(), BTreeMap::new());
+        for (index, &(boot, is_live)) in speakers.iter().enumerate() {
+            let node = index.to_string();
             let member = MemberRecord { boot: boot.map(str::to_owned), ..MemberRecord::default() };
-            SpeakerSummary::of(&SpeakerStatus { member: Some(member), ..SpeakerStatus::default() })
-        };
+            let status = SpeakerStatus { member: Some(member), ..SpeakerStatus::default() };
+            summaries.insert(node.clone(), SpeakerSummary::of(&status));
+            nodes.push(Participant { node, is_live, is_counted: true, configuration: 1, sessions: BTreeMap::new() });
+        }
+
         let mut wanted = content(true, true);
-        defer_preferences(&mut wanted, active, Vec::from_iter(boots.iter().map(speaker)).iter());
+        defer_preferences(&mut wanted, active, &nodes, &summaries);
         wanted
     }
 
@@ -49,6 +62,11 @@ mod tests {
         assert_eq!(after(&content(true, false), &[NEW, OLD]), content(true, false));
         assert_eq!(after(&content(true, false), &[NEW, NEW]), content(true, true));
         assert_eq!(after(&content(false, false), &[NEW, NEW]), content(true, true));
+    }
+
+    #[test]
+    fn speaker_that_is_not_live_delays_nothing() {
+        assert_eq!(after(&content(true, false), &[NEW, OLD_AND_DOWN]), content(true, true));
     }
 
     #[test]
