@@ -181,7 +181,8 @@ impl Announcer {
         let owners_unverified = view.may_be_outdated
             || health.has_unconfirmed_endpoints
             || membership.snapshot().is_some_and(|it| it.has_unverified_owners(&view.node, &view.members));
-        let reported = &self.emitted.announcements.clone().unwrap_or_default();
+        let previous = self.emitted.announcements.take();
+        let reported = &previous.clone().unwrap_or_default();
         self.ownership.handle_preemption(view, reported);
         self.ownership.handle_view(view, membership.snapshot(), now);
         self.ownership.handle_verification(owners_unverified, now);
@@ -198,7 +199,6 @@ impl Announcer {
             unused: self.unused.handle_view(view, addresses, now),
         };
 
-        let previous = self.emitted.announcements.take();
         self.emitted.elected.elect(view, owners, addresses);
         let elected = &self.emitted.elected;
         self.ownership
