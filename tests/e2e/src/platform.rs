@@ -28,9 +28,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
+use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::Service;
 use kube::Api;
@@ -230,6 +231,18 @@ impl<'lab> Platform<'lab> {
         let nodes = self.lab.all_nodes();
         let owner = nodes.iter().find(|node| node.host().mac().eq_ignore_ascii_case(mac));
         owner.map(|node| node.name().to_owned()).with_context(|| format!("{mac} belongs to no node"))
+    }
+
+    /// The [`owner`](Self::owner) of each address. They are resolved in parallel, because each waits for late replies.
+    ///
+    /// # Errors
+    /// An address does not have exactly one owner.
+    pub fn owners(&self, addresses: &[impl ToString]) -> Result<Vec<String>> {
+        thread::scope(|scope| {
+            let resolve = |address: String| scope.spawn(move || self.owner(&address));
+            let threads: Vec<_> = addresses.iter().map(ToString::to_string).map(resolve).collect();
+            threads.into_iter().map(|it| it.join().map_err(|_| anyhow!("address resolution panicked"))?).collect()
+        })
     }
 
     /// Waits until exactly one node answers for an address.

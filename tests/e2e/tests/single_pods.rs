@@ -168,13 +168,12 @@ fn end_of_preemption(lab: &Lab) -> Result<()> {
     let names = ["one", "two", "three", "four"];
     let addresses = names.iter().map(|name| expose(&platform, name, workload::service(APPS, "web")));
     let addresses: Vec<IpAddr> = addresses.collect::<Result<_>>()?;
-    let owners = || addresses.iter().map(|address| platform.owner(&address.to_string())).collect::<Result<Vec<_>>>();
-    let before = owners()?;
+    let before = platform.owners(&addresses)?;
     ensure!(before.iter().any(|owner| owner != "a"), "every address is with the pod already");
 
     platform.patch_spec_and_wait(&json!({"speakers": {"preempt": null}}))?;
     sleep(ANNOUNCE_GRACE + WATCH);
-    let after = owners()?;
+    let after = platform.owners(&addresses)?;
     ensure!(after == before, "{before:?} became {after:?}");
     names.into_iter().try_for_each(|name| platform.wait_reason((APPS, name), ANNOUNCED, "Announced").map(drop))
 }

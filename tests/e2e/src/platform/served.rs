@@ -4,10 +4,9 @@ pub mod frames;
 pub mod probes;
 
 use std::net::IpAddr;
-use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use super::{DEFAULT_TIMEOUT, Platform, workload};
@@ -159,14 +158,7 @@ impl<'p> Served<'p> {
     /// # Errors
     /// No node or several nodes answer.
     pub fn owner(&self) -> Result<String> {
-        let resolve = |address: &IpAddr| self.platform.owner(&address.to_string());
-        // Resolve in parallel, because each resolution waits for late replies.
-        let owners = thread::scope(|scope| {
-            let threads: Vec<_> = self.addresses.iter().map(|address| scope.spawn(move || resolve(address))).collect();
-            let answers =
-                threads.into_iter().map(|thread| thread.join().map_err(|_| anyhow!("address resolution panicked"))?);
-            answers.collect::<Result<Vec<_>>>()
-        })?;
+        let owners = self.platform.owners(&self.addresses)?;
         let owner = owners.first().context("no address")?;
         ensure!(owners.iter().all(|other| other == owner), "{owners:?} answer for {:?}", self.addresses);
         Ok(owner.clone())

@@ -54,7 +54,7 @@ impl<'lab> Shop<'lab> {
     }
 
     fn owners(&self) -> Result<Vec<String>> {
-        self.addresses.iter().map(|address| self.platform.owner(address)).collect()
+        self.platform.owners(&self.addresses)
     }
 
     /// Waits until exactly these nodes have addresses, and returns the owner of each.
