@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use crds::names::object;
 use e2e::gitops::flux::Delivery;
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
@@ -17,7 +18,7 @@ use e2e::observers::connections::{Connections, State};
 use e2e::observers::transfer::ensure_whole_during;
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
 use e2e::platform::{
-    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, spec, workload,
+    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, accounts, spec, workload,
 };
 use e2e::wait::until;
 use jiff::Timestamp;
@@ -69,7 +70,7 @@ const FROM_0_8: &[(&str, Test)] = &[
     ("long::from_0_8_and_back_no_open_connection_breaks", open_connections_from_0_8),
 ];
 
-/// The earlier release is built without optimization, so four of these labs side by side would starve each other.
+/// The earlier release is built without optimization, so these labs side by side would starve each other.
 pub(crate) const SUITE: Suite =
     Suite { name: "upgrade", areas: &[("releases @alone", FROM_0_8)], lab: || RELEASE_0_8.lab() };
 
@@ -84,8 +85,7 @@ fn and_back(lab: &Lab, release: Release) -> Result<()> {
     spec["requireApproval"] = true.into();
     platform.change_stack("Require approval", &stack(&spec)?)?;
     upgrade_with_sessions(&platform, &router, release)?;
-    let roll_back = || roll_out(&platform, "Roll back", &release.kustomization(), release.commit);
-    keeps_sessions(&platform, &router, roll_back)
+    keeps_sessions(&platform, &router, || roll_back(&platform, release))
 }
 
 /// This version has other defaults for the profile and for the hold time.
@@ -102,8 +102,7 @@ fn defaults_from_0_8(lab: &Lab) -> Result<()> {
     keeps_sessions(&platform, &router, || upgrade(&platform))?;
     let after = owners(&platform, &names)?;
     ensure!(after == before, "{before:?} became {after:?}");
-    let roll_back = || roll_out(&platform, "Roll back", &RELEASE_0_8.kustomization(), RELEASE_0_8.commit);
-    keeps_sessions(&platform, &router, roll_back)
+    keeps_sessions(&platform, &router, || roll_back(&platform, RELEASE_0_8))
 }
 
 /// The nodes that answer for these Services.
@@ -139,7 +138,7 @@ fn single_pod_from_0_8(lab: &Lab) -> Result<()> {
     ensure_owners()?;
     // The older release would otherwise return to preemption.
     platform.change_stack("Name the profile", STACK)?;
-    roll_out(&platform, "Roll back", &RELEASE_0_8.kustomization(), RELEASE_0_8.commit)?;
+    roll_back(&platform, RELEASE_0_8)?;
     ensure_owners()
 }
 
@@ -176,12 +175,11 @@ fn open_connections_from_0_8(lab: &Lab) -> Result<()> {
         platform.wait_other_owner(&address, &owner)?;
         lab.set_draining(&owner, false)
     };
-    let roll_back = || roll_out(&platform, "Roll back", &RELEASE_0_8.kustomization(), RELEASE_0_8.commit);
 
     hold_through("a move before the upgrade", &move_address)?;
     hold_through("the upgrade", &|| upgrade(&platform))?;
     hold_through("a move after the upgrade", &move_address)?;
-    hold_through("the rollback", &roll_back)?;
+    hold_through("the rollback", &|| roll_back(&platform, RELEASE_0_8))?;
     hold_through("a move after the rollback", &move_address)
 }
 
@@ -237,6 +235,12 @@ fn upgrade(platform: &Platform<'_>) -> Result<()> {
         ensure!(found == address, "{name} got {found}");
     }
     Ok(())
+}
+
+/// Flux applies the release's Role, which lacks the history, while this version's operator still runs.
+fn roll_back(platform: &Platform<'_>, release: Release) -> Result<()> {
+    accounts::withdraw(object::HISTORY);
+    roll_out(platform, "Roll back", &release.kustomization(), release.commit)
 }
 
 /// Commits a kustomization whose image has this `tag`, while a client probes each of [`SERVICES`].
