@@ -20,6 +20,7 @@ use k8s_openapi::api::core::v1::Service;
 use kube::Api;
 use kube::api::PostParams;
 use serde_json::json;
+use tokio::sync::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 
 /// Services per batch. With [`PAUSE`], this exceeds the rate at which the operator allocates one by one, and creates
@@ -35,6 +36,8 @@ pub(super) struct Burst<'p> {
     namespace: &'static str,
     mark: Mark,
     stop: Arc<AtomicBool>,
+    /// Locked while a batch has open requests.
+    batch: Arc<Mutex<()>>,
     creating: JoinHandle<Result<usize>>,
 }
 
@@ -47,9 +50,9 @@ impl<'p> Burst<'p> {
         lab.apply(&workload::namespace(namespace).to_string())?;
         platform.wait_leader()?;
         let mark = lab.observers().audit().mark()?;
-        let stop = Arc::new(AtomicBool::new(false));
-        let creating = lab.runtime().spawn(create(lab.kube(), namespace, Arc::clone(&stop)));
-        let burst = Self { platform, namespace, mark, stop, creating };
+        let (stop, batch) = (Arc::default(), Arc::default());
+        let creating = lab.runtime().spawn(create(lab.kube(), namespace, Arc::clone(&stop), Arc::clone(&batch)));
+        let burst = Self { platform, namespace, mark, stop, batch, creating };
         until("the burst to be under way", DEFAULT_TIMEOUT, || {
             let served = burst.served();
             ensure!(served >= SERVED, "{served} have an address");
@@ -71,6 +74,11 @@ impl<'p> Burst<'p> {
     /// Counts the Services that have an address, according to the lab's watch.
     pub(super) fn served(&self) -> usize {
         self.held().len()
+    }
+
+    /// Waits until no request is open, and sends none while the guard exists.
+    pub(super) fn hold(&self) -> MutexGuard<'_, ()> {
+        self.batch.blocking_lock()
     }
 
     /// Ends the burst, waits until each Service has an address, checks that all are unique, and cleans up.
@@ -120,26 +128,25 @@ impl<'p> Burst<'p> {
 }
 
 /// Creates Services until `stop` is set, and returns their number. They request the pool named after their namespace.
-async fn create(client: kube::Client, namespace: &'static str, stop: Arc<AtomicBool>) -> Result<usize> {
+async fn create(
+    client: kube::Client,
+    namespace: &'static str,
+    stop: Arc<AtomicBool>,
+    batch: Arc<Mutex<()>>,
+) -> Result<usize> {
     let api: Api<Service> = Api::namespaced(client, namespace);
     let service = plain(json!({}), &[("lbstack.dev/address-pool", namespace)]);
+    let params = PostParams::default();
     let mut count = 0;
     while !stop.load(Ordering::Relaxed) {
         let numbers = count..count + CONCURRENCY;
         let next = numbers.map(|number| typed(&service, namespace, &format!("web-{number}")));
         let next = next.collect::<Result<Vec<_>>>()?;
-        try_join_all(next.iter().map(|service| create_one(&api, service))).await.context("creating Services")?;
+        let open = batch.lock().await;
+        try_join_all(next.iter().map(|service| api.create(&params, service))).await.context("creating Services")?;
+        drop(open);
         count += CONCURRENCY;
         tokio::time::sleep(PAUSE).await;
     }
     Ok(count)
-}
-
-/// A request that is open while the API server is frozen runs into the server's own deadline, with an unknown result.
-/// The client then repeats it by itself. Each name is used once, so a conflict means that the first request has succeeded.
-async fn create_one(api: &Api<Service>, service: &Service) -> kube::Result<()> {
-    match api.create(&PostParams::default(), service).await {
-        Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
-        created => created.map(drop),
-    }
 }
