@@ -22,11 +22,11 @@ const KIBIBYTES_PER_LAB: usize = 2 * 1024 * 1024;
 /// The tests have not run with more labs side by side.
 const MAX_LABS: usize = 4;
 
-/// How many labs this machine runs side by side. A lab needs half a processor on average, because it waits for timers.
-/// With the unoptimized image, which is the default, it needs a whole one.
+/// How many labs this machine runs side by side. A lab needs two thirds of a processor on average, because it waits for
+/// timers. With less, its API server misses deadlines. With the unoptimized image, which is the default, it needs a whole one.
 pub(super) fn capacity() -> usize {
-    let per_processor = if std::env::var_os("LBSTACK_IMAGE").is_some() { 2 } else { 1 };
-    let by_processors = per_processor * thread::available_parallelism().map_or(1, usize::from);
+    let processors = thread::available_parallelism().map_or(1, usize::from);
+    let by_processors = if std::env::var_os("LBSTACK_IMAGE").is_some() { processors * 3 / 2 } else { processors };
     let by_memory = available_kibibytes().unwrap_or(usize::MAX) / KIBIBYTES_PER_LAB;
     by_processors.min(by_memory).clamp(1, MAX_LABS)
 }

@@ -29,7 +29,7 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::stalled_leader_allocates_no_address_twice_and_writes_nothing_after_resuming", leader::stalled),
     ("long::api_server_frozen_for_a_minute_restarts_no_container_and_moves_no_address", leader::frozen_api_server),
     ("long::successor_of_a_leader_killed_under_load_allocates_no_address_twice", leader::killed),
-    ("long::leader_hands_over_immediately_on_sigterm_under_load", leader::terminated),
+    ("long::leader_hands_over_immediately_on_sigterm_under_load @alone", leader::terminated),
     ("long::services_wait_with_no_configuration_while_the_stack_is_missing", reasons::without_a_stack_services_wait),
 ];
 
