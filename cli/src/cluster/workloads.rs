@@ -35,6 +35,8 @@ pub(crate) struct Pods {
     pub(crate) templates_error: Option<String>,
     pub(crate) operator_nodes: Vec<String>,
     pub(crate) notes: Vec<String>,
+    /// The number of pods and EndpointSlices in the reading.
+    pub(crate) listed_objects: u32,
 }
 
 /// The pod template of a Deployment or StatefulSet.
@@ -119,14 +121,17 @@ impl Pods {
     }
 
     fn read_ready_pods(cluster: &Cluster, namespace: Option<&str>) -> anyhow::Result<Self> {
+        let mut listed_objects = 0;
         let mut placements: BTreeMap<ServiceKey, Placement> = BTreeMap::new();
         cluster.visit("discovery.k8s.io/v1", "endpointslices", namespace, |slice| {
+            listed_objects += 1;
             let key = ServiceKey::new(namespace_of(slice), text(&slice["metadata"]["labels"][label::SERVICE_NAME]));
             placements.entry(key).or_default().extend(crds::endpoints::of_slice(slice).iter().filter_map(ready_pod));
         })?;
 
         let mut lifecycles = BTreeMap::new();
         let listed = cluster.visit("v1", "pods", namespace, |pod| {
+            listed_objects += 1;
             lifecycles.insert(format!("{}/{}", namespace_of(pod), name(pod)), Lifecycle::read(pod));
         });
         let mut notes = Vec::new();
@@ -151,7 +156,7 @@ impl Pods {
             }
             ready.insert(key, pods);
         }
-        Ok(Self { ready: Some(ready), templates, templates_error, operator_nodes: Vec::new(), notes })
+        Ok(Self { ready: Some(ready), templates, templates_error, operator_nodes: Vec::new(), notes, listed_objects })
     }
 }
 

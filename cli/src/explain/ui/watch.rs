@@ -4,7 +4,7 @@
 
 use std::fmt::Debug;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use crds::names::{GROUP, VERSION, label, object};
@@ -39,8 +39,10 @@ const RETRY_FORBIDDEN: Duration = Duration::from_secs(30);
 /// The platform's settings rarely change, and the account need not be allowed to watch them.
 const PLATFORM_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A watch of all pods would cost too much. A large cluster gets a longer pause than this.
+/// The shortest pause between two readings of the pods. A watch of all pods would cost too much.
 const PODS_INTERVAL: Duration = Duration::from_secs(15);
+/// In a large cluster, the pause is this long for each pod and EndpointSlice, which limits the API server's load.
+const PAUSE_PER_OBJECT: Duration = Duration::from_millis(10);
 
 /// What is known about the cluster.
 #[derive(Clone)]
@@ -176,15 +178,14 @@ fn poll_platform(cluster: Arc<Cluster>) -> BoxStream<'static, anyhow::Result<Cha
     readings.boxed()
 }
 
-/// Yields the first reading and each change, and reads for at most a fiftieth of the time.
+/// Yields the first reading and each change.
 fn poll_pods(cluster: Arc<Cluster>, namespace: String) -> BoxStream<'static, anyhow::Result<Change>> {
     let read = move || Arc::new(Pods::read(&cluster, None, &namespace));
     let changes = stream::try_unfold((read, None, Duration::ZERO), async |(read, known, mut pause)| {
         loop {
             sleep(pause).await;
-            let began = Instant::now();
             let pods = spawn_blocking(read.clone()).await?;
-            pause = PODS_INTERVAL.max(50 * began.elapsed());
+            pause = PODS_INTERVAL.max(PAUSE_PER_OBJECT * pods.listed_objects);
             if known.as_ref() != Some(&pods) {
                 return Ok(Some((Change::Pods(Arc::clone(&pods)), (read, Some(pods), pause))));
             }
