@@ -360,7 +360,7 @@ proptest! {
 
     /// A node with an empty list has no table, like one of an earlier release.
     #[test]
-    fn segment_takes_at_most_eight_hops_whatever_each_node_believes(
+    fn segment_takes_at_most_eight_hops_within_the_ring_whatever_each_node_lists(
         beliefs in prop::collection::vec(prop::collection::vec(1..=12u8, 0..12), 12),
     ) {
         let mut world = World::new(12);
@@ -370,5 +370,21 @@ proptest! {
             world.speakers.append(&mut own.move_to(&list).speakers);
         }
         prop_assert!((1..=12).all(|node| (0..=255).all(|ttl| world.path(node, ttl).len() <= 8)));
+    }
+
+    /// A node makes up for a missed last hop even if the segment has none left. That must happen only once.
+    #[test]
+    fn nodes_outside_the_ring_add_at_most_one_hop_whatever_each_node_believes(
+        beliefs in prop::collection::vec(prop::collection::btree_set(1..=12u8, 0..4), 12),
+    ) {
+        let mut world = World::new(12);
+        for (node, outside) in (1..).zip(beliefs) {
+            let mut own = World::new(12).with_bgp();
+            own.speakers.retain(|other, _| *other == node);
+            own.move_to(&Vec::from_iter(1..=12));
+            Arc::make_mut(&mut own.view.taken_out).extend(outside.into_iter().map(|it| (name(it), OwnPods::Failing)));
+            world.speakers.append(&mut own.observe().speakers);
+        }
+        prop_assert!((1..=12).all(|node| (0..=255).all(|ttl| world.path(node, ttl).len() <= 9)));
     }
 }
