@@ -77,7 +77,7 @@ impl<'p> Burst<'p> {
     }
 
     /// Waits until no request is open, and sends none while the guard exists.
-    pub(super) fn hold(&self) -> MutexGuard<'_, ()> {
+    pub(super) fn pause(&self) -> MutexGuard<'_, ()> {
         self.batch.blocking_lock()
     }
 

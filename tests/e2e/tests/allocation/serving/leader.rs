@@ -145,7 +145,7 @@ pub(super) fn frozen_api_server(lab: &Lab) -> Result<()> {
     let leader = platform.leader()?;
     let unknown = status::unknown("the API server is frozen");
     // An open request would reach the server's deadline of 60 s, which leaves its result unknown.
-    let held = burst.hold();
+    let paused = burst.pause();
     lab.control_plane().api_server().pause()?;
     for _ in 0..12 {
         sleep(Duration::from_secs(5));
@@ -153,7 +153,7 @@ pub(super) fn frozen_api_server(lab: &Lab) -> Result<()> {
         ensure!(served.owner()? == owner, "the address has left {owner}");
     }
     lab.control_plane().api_server().resume()?;
-    drop(held);
+    drop(paused);
     platform.wait_successor(&leader)?;
     burst.finish()?;
     drop(unknown);
