@@ -355,6 +355,19 @@ fn annotation_and_the_api_server_get_no_rule() {
     }
 }
 
+/// The most hops of any segment among twelve nodes, each of which writes its table from its own belief.
+fn longest_path<Belief>(beliefs: Vec<Belief>, adopt: fn(&mut World, Belief) -> &mut World) -> usize {
+    let mut world = World::new(12);
+    for (node, belief) in (1..).zip(beliefs) {
+        let mut own = World::new(12).with_bgp();
+        own.speakers.retain(|other, _| *other == node);
+        world.speakers.append(&mut adopt(&mut own, belief).speakers);
+    }
+
+    let segments = (1..=12).flat_map(|node| (0..=255).map(move |ttl| (node, ttl)));
+    segments.map(|(node, ttl)| world.path(node, ttl).len()).max().unwrap()
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
@@ -363,13 +376,7 @@ proptest! {
     fn segment_takes_at_most_eight_hops_within_the_ring_whatever_each_node_lists(
         beliefs in prop::collection::vec(prop::collection::vec(1..=12u8, 0..12), 12),
     ) {
-        let mut world = World::new(12);
-        for (node, list) in (1..).zip(beliefs) {
-            let mut own = World::new(12).with_bgp();
-            own.speakers.retain(|other, _| *other == node);
-            world.speakers.append(&mut own.move_to(&list).speakers);
-        }
-        prop_assert!((1..=12).all(|node| (0..=255).all(|ttl| world.path(node, ttl).len() <= 8)));
+        prop_assert!(longest_path(beliefs, |own, list| own.move_to(&list)) <= 8);
     }
 
     /// A node makes up for a missed last hop even if the segment has none left. That must happen only once.
@@ -377,14 +384,11 @@ proptest! {
     fn nodes_outside_the_ring_add_at_most_one_hop_whatever_each_node_believes(
         beliefs in prop::collection::vec(prop::collection::btree_set(1..=12u8, 0..4), 12),
     ) {
-        let mut world = World::new(12);
-        for (node, outside) in (1..).zip(beliefs) {
-            let mut own = World::new(12).with_bgp();
-            own.speakers.retain(|other, _| *other == node);
+        let hops = longest_path(beliefs, |own, outside| {
             own.move_to(&Vec::from_iter(1..=12));
             Arc::make_mut(&mut own.view.taken_out).extend(outside.into_iter().map(|it| (name(it), OwnPods::Failing)));
-            world.speakers.append(&mut own.observe().speakers);
-        }
-        prop_assert!((1..=12).all(|node| (0..=255).all(|ttl| world.path(node, ttl).len() <= 9)));
+            own.observe()
+        });
+        prop_assert!(hops <= 9);
     }
 }
