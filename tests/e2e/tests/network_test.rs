@@ -17,7 +17,8 @@ mod report;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "network_test",
-    areas: &[("healthy", healthy::TESTS), ("faults", faults::TESTS), ("report", report::TESTS)],
+    // `lbstack test` fails if a move is slow, so each test that runs it asserts a time.
+    areas: &[("healthy @timed", healthy::TESTS), ("faults @timed", faults::TESTS), ("report", report::TESTS)],
     lab: || LabOptions { tool_sets: &["installers", "routers"], ..LabOptions::default() },
 };
 

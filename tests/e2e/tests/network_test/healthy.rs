@@ -20,7 +20,8 @@ use crate::node_rules::cluster::create_service;
 use crate::production;
 
 pub(super) const TESTS: &[(&str, Test)] = &[
-    ("services_under_load_lose_nothing_while_it_passes_on_production", beside_production),
+    // Four addresses move at once beside two probes, which needs both processors of a small machine.
+    ("services_under_load_lose_nothing_while_it_passes_on_production @alone", beside_production),
     ("long::passes_ten_times_with_the_same_address", ten_times),
     ("long::passes_once_and_refuses_a_node_or_a_missing_consent @cilium", once),
     ("long::covers_restricted_pools_and_names_what_it_skips", restricted),
