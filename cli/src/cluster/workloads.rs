@@ -35,8 +35,6 @@ pub(crate) struct Pods {
     pub(crate) templates_error: Option<String>,
     pub(crate) operator_nodes: Vec<String>,
     pub(crate) notes: Vec<String>,
-    /// The number of pods and EndpointSlices in the reading.
-    pub(crate) listed_objects: u32,
 }
 
 /// The pod template of a Deployment or StatefulSet.
@@ -61,7 +59,7 @@ impl Workloads {
         });
 
         let pods = match listed {
-            Ok(()) => Pods::read(cluster, namespace, operator_namespace),
+            Ok(()) => Pods::read(cluster, namespace, operator_namespace).0,
             Err(error) => Pods::unknown(&error).with_operators(cluster, operator_namespace),
         };
         Self::new(services, &pods)
@@ -98,10 +96,12 @@ impl Workloads {
 }
 
 impl Pods {
-    /// Reads one namespace, or all. `operator_namespace` is that of lbstack.
-    pub(crate) fn read(cluster: &Cluster, namespace: Option<&str>, operator_namespace: &str) -> Self {
-        let pods = Self::read_ready_pods(cluster, namespace).unwrap_or_else(|error| Self::unknown(&error));
-        pods.with_operators(cluster, operator_namespace)
+    /// Reads one namespace, or all. `operator_namespace` is that of lbstack. Also returns the number of pods and
+    /// EndpointSlices that it has listed.
+    pub(crate) fn read(cluster: &Cluster, namespace: Option<&str>, operator_namespace: &str) -> (Self, u32) {
+        let (pods, listed_objects) =
+            Self::read_ready_pods(cluster, namespace).unwrap_or_else(|error| (Self::unknown(&error), 0));
+        (pods.with_operators(cluster, operator_namespace), listed_objects)
     }
 
     fn unknown(error: &anyhow::Error) -> Self {
@@ -120,7 +120,7 @@ impl Pods {
         self
     }
 
-    fn read_ready_pods(cluster: &Cluster, namespace: Option<&str>) -> anyhow::Result<Self> {
+    fn read_ready_pods(cluster: &Cluster, namespace: Option<&str>) -> anyhow::Result<(Self, u32)> {
         let mut listed_objects = 0;
         let mut placements: BTreeMap<ServiceKey, Placement> = BTreeMap::new();
         cluster.visit("discovery.k8s.io/v1", "endpointslices", namespace, |slice| {
@@ -156,7 +156,7 @@ impl Pods {
             }
             ready.insert(key, pods);
         }
-        Ok(Self { ready: Some(ready), templates, templates_error, operator_nodes: Vec::new(), notes, listed_objects })
+        Ok((Self { ready: Some(ready), templates, templates_error, operator_nodes: Vec::new(), notes }, listed_objects))
     }
 }
 

@@ -180,12 +180,13 @@ fn poll_platform(cluster: Arc<Cluster>) -> BoxStream<'static, anyhow::Result<Cha
 
 /// Yields the first reading and each change.
 fn poll_pods(cluster: Arc<Cluster>, namespace: String) -> BoxStream<'static, anyhow::Result<Change>> {
-    let read = move || Arc::new(Pods::read(&cluster, None, &namespace));
+    let read = move || Pods::read(&cluster, None, &namespace);
     let changes = stream::try_unfold((read, None, Duration::ZERO), async |(read, known, mut pause)| {
         loop {
             sleep(pause).await;
-            let pods = spawn_blocking(read.clone()).await?;
-            pause = PODS_INTERVAL.max(PAUSE_PER_OBJECT * pods.listed_objects);
+            let (pods, listed_objects) = spawn_blocking(read.clone()).await?;
+            pause = PODS_INTERVAL.max(PAUSE_PER_OBJECT * listed_objects);
+            let pods = Arc::new(pods);
             if known.as_ref() != Some(&pods) {
                 return Ok(Some((Change::Pods(Arc::clone(&pods)), (read, Some(pods), pause))));
             }
