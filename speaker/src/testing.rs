@@ -21,7 +21,7 @@ use crate::host::tables;
 mod user_namespace;
 
 /// The only release whose speakers run beside this one.
-pub(crate) const PREVIOUS_RELEASE: &str = "0.8.0";
+pub(crate) const PREVIOUS_RELEASE: &str = "0.9.0";
 
 /// The directory of what a release stored and sent.
 pub(crate) fn fixtures(release: &str) -> PathBuf {

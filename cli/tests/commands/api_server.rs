@@ -1,4 +1,4 @@
-//! A stand-in for an API server, on the loopback interface. It serves what release 0.8.0 stored.
+//! A stand-in for an API server, on the loopback interface. It serves what release 0.9.0 stored.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
@@ -33,12 +33,13 @@ pub(crate) fn start(checkout: &Checkout) -> String {
 /// The object or list whose path ends in `name`.
 fn answer(name: &str) -> Option<Value> {
     let stored = |name: &str| -> Value {
-        serde_json::from_str(&read(format!("tests/fixtures/releases/0.8.0/{name}.json"))).unwrap()
+        serde_json::from_str(&read(format!("tests/fixtures/releases/0.9.0/{name}.json"))).unwrap()
     };
     Some(match name {
         "version" => json!({"major": "1", "minor": "34", "gitVersion": "v1.34.3"}),
         "nodes" => json!({"kind": "NodeList", "metadata": {}, "items": [{"metadata": {"name": "a"}}]}),
         "lbstack-configuration" => stored("configuration"),
+        "lbstack-history" => stored("history"),
         "lbstack-ledger" => stored("ledger"),
         "loadbalancerstacks" => json!({"kind": "LoadBalancerStackList", "metadata": {}, "items": [stored("stack")]}),
         "speakers" | "endpointslices" => stored(name),

@@ -100,7 +100,7 @@ fn json_keys() -> Vec<String> {
         let command = line.split(' ').next().unwrap();
         keys(&format!("json {command} "), &output.unwrap_or_else(|| panic!("{line}: {}", run.text)))
     };
-    let live = ["status", "ledger", "why shop/web --path one", "why shop/new"];
+    let live = ["status", "ledger", "history", "why shop/web --path one", "why shop/new"];
     let mut names: Vec<_> = live.iter().flat_map(|line| keys_of(&format!("{line} --kubeconfig kubeconfig"))).collect();
 
     let renumbered = format!("requireApproval: true, onRemoval: Renumber, drainFor: 1m, {}", pool(2, 9));

@@ -10,6 +10,7 @@ use k8s_openapi::jiff::Timestamp;
 use operator_core::address::Holdings;
 use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Ledger, ServiceFacts, ServiceKey};
+use operator_core::history;
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
 use operator_core::stack::configuration::active::{Stored, next};
 use operator_core::stack::configuration::approval::History;
@@ -20,8 +21,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-const RELEASES: [&str; 8] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
-const RELEASES_WITH_BGP: [&str; 7] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
+const RELEASES: [&str; 9] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"];
+const RELEASES_WITH_BGP: [&str; 8] = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"];
+const RELEASES_WITH_HISTORY: [&str; 1] = ["0.9.0"];
 
 fn fixture(release: &str, name: &str) -> Value {
     let path = format!("{}/../../tests/fixtures/releases/{release}/{name}", env!("CARGO_MANIFEST_DIR"));
@@ -147,5 +149,15 @@ fn stored_secret_yields_the_password_of_the_peer() {
     for release in RELEASES_WITH_BGP {
         let passwords = password::of_collected(Some(&fixture(release, "passwords.json")));
         assert_eq!(passwords, Passwords::from([("router".to_owned(), "secret".into())]), "{release}");
+    }
+}
+
+#[test]
+fn stored_history_loses_no_entry() {
+    for release in RELEASES_WITH_HISTORY {
+        let data = fixture(release, "history.json")["data"].take();
+        let stored = data.as_object().unwrap().values().next().unwrap().as_str().unwrap();
+        let history = history::History::read(stored);
+        assert_eq!((history.entries().len(), history.write().as_str()), (4, stored), "{release}");
     }
 }

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use crds::names::object;
 use e2e::gitops::flux::Delivery;
 use e2e::harness::{Suite, Test};
 use e2e::lab::{Lab, LabOptions};
@@ -18,7 +17,7 @@ use e2e::observers::connections::{Connections, State};
 use e2e::observers::transfer::ensure_whole_during;
 use e2e::platform::service::{ALLOCATED, ANNOUNCED};
 use e2e::platform::{
-    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, accounts, spec, workload,
+    DEFAULT_TIMEOUT, DIRECTORY, KUSTOMIZATION, KUSTOMIZATION_FILE, NAMESPACE, Platform, STACK, spec, workload,
 };
 use e2e::wait::until;
 use jiff::Timestamp;
@@ -49,7 +48,7 @@ impl Release {
     }
 }
 
-const RELEASE_0_8: Release = Release { version: "0.8.0", commit: "6f44cccd" };
+const RELEASE_0_9: Release = Release { version: "0.9.0", commit: "f5678b18" };
 
 const ROUTER: &str = "router bgp 64501
     no bgp ebgp-requires-policy
@@ -63,16 +62,16 @@ const ROUTER: &str = "router bgp 64501
     neighbor 192.168.33.23 peer-group nodes
 ";
 
-const FROM_0_8: &[(&str, Test)] = &[
-    ("long::from_0_8_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_8)),
-    ("long::from_0_8_with_every_default_no_address_moves_and_no_session_resets", defaults_from_0_8),
-    ("long::from_0_8_and_back_no_address_of_a_single_pod_changes_its_owner", single_pod_from_0_8),
-    ("long::from_0_8_and_back_no_open_connection_breaks", open_connections_from_0_8),
+const FROM_0_9: &[(&str, Test)] = &[
+    ("long::from_0_9_and_back_no_bgp_session_resets_and_no_connection_fails", |lab| and_back(lab, RELEASE_0_9)),
+    ("long::from_0_9_with_every_default_no_address_moves_and_no_session_resets", defaults_from_0_9),
+    ("long::from_0_9_and_back_no_address_of_a_single_pod_changes_its_owner", single_pod_from_0_9),
+    ("long::from_0_9_and_back_no_open_connection_breaks", open_connections_from_0_9),
 ];
 
 /// The earlier release is built without optimization, so these labs side by side would starve each other.
 pub(crate) const SUITE: Suite =
-    Suite { name: "upgrade", areas: &[("releases @alone", FROM_0_8)], lab: || RELEASE_0_8.lab() };
+    Suite { name: "upgrade", areas: &[("releases @alone", FROM_0_9)], lab: || RELEASE_0_9.lab() };
 
 /// The switches make the release store and send the optional parts of its formats.
 fn and_back(lab: &Lab, release: Release) -> Result<()> {
@@ -88,11 +87,11 @@ fn and_back(lab: &Lab, release: Release) -> Result<()> {
     keeps_sessions(&platform, &router, || roll_back(&platform, release))
 }
 
-/// This version has other defaults for the profile and for the hold time.
-fn defaults_from_0_8(lab: &Lab) -> Result<()> {
+/// The stack sets no profile and the peer no timers, so a changed default would show.
+fn defaults_from_0_9(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     let router = Router::<Frr>::start(lab, 2, ROUTER)?;
-    install(&platform, RELEASE_0_8, &routed_spec())?;
+    install(&platform, RELEASE_0_9, &routed_spec())?;
     let address = platform.wait_address(SHOP, "web", DEFAULT_TIMEOUT)?;
     router.wait_route(&address, &["a", "b", "c"])?;
     until("BFD to be up", DEFAULT_TIMEOUT, || of_each_node(&router.daemon.show("bfd peers")?, "status", &json!("up")))?;
@@ -102,7 +101,7 @@ fn defaults_from_0_8(lab: &Lab) -> Result<()> {
     keeps_sessions(&platform, &router, || upgrade(&platform))?;
     let after = owners(&platform, &names)?;
     ensure!(after == before, "{before:?} became {after:?}");
-    keeps_sessions(&platform, &router, || roll_back(&platform, RELEASE_0_8))
+    keeps_sessions(&platform, &router, || roll_back(&platform, RELEASE_0_9))
 }
 
 /// The nodes that answer for these Services.
@@ -112,10 +111,10 @@ fn owners(platform: &Platform<'_>, names: &[&str]) -> Result<Vec<String>> {
     names.iter().map(owner).collect()
 }
 
-/// Without a profile, only this version prefers the node of a Service's pods. There is no relay that could hide a move.
-fn single_pod_from_0_8(lab: &Lab) -> Result<()> {
+/// Only a new address goes to the node of its Service's pods. There is no relay that could hide a move.
+fn single_pod_from_0_9(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
-    install(&platform, RELEASE_0_8, &spec::usual())?;
+    install(&platform, RELEASE_0_9, &spec::usual())?;
     let mut pod = workload::deployment(SHOP, "web", 1);
     pod["spec"]["template"]["spec"]["nodeName"] = json!("a");
     lab.apply(&pod.to_string())?;
@@ -136,18 +135,16 @@ fn single_pod_from_0_8(lab: &Lab) -> Result<()> {
 
     upgrade(&platform)?;
     ensure_owners()?;
-    // The older release would otherwise return to preemption.
-    platform.change_stack("Name the profile", STACK)?;
-    roll_back(&platform, RELEASE_0_8)?;
+    roll_back(&platform, RELEASE_0_9)?;
     ensure_owners()
 }
 
 /// Each rollout begins with direct and with relayed connections, and the next
 /// move shows that the new speakers relay those of the old ones.
-fn open_connections_from_0_8(lab: &Lab) -> Result<()> {
+fn open_connections_from_0_9(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     let mut spec = json!({"profile": "Recommended", "pools": [spec::usual_pool()]});
-    install(&platform, RELEASE_0_8, &spec)?;
+    install(&platform, RELEASE_0_9, &spec)?;
     platform.permit_node_rules(true)?;
     spec["nodeRules"] = true.into();
     platform.change_stack("Turn the node rules on", &stack(&spec)?)?;
@@ -179,7 +176,7 @@ fn open_connections_from_0_8(lab: &Lab) -> Result<()> {
     hold_through("a move before the upgrade", &move_address)?;
     hold_through("the upgrade", &|| upgrade(&platform))?;
     hold_through("a move after the upgrade", &move_address)?;
-    hold_through("the rollback", &|| roll_back(&platform, RELEASE_0_8))?;
+    hold_through("the rollback", &|| roll_back(&platform, RELEASE_0_9))?;
     hold_through("a move after the rollback", &move_address)
 }
 
@@ -237,9 +234,7 @@ fn upgrade(platform: &Platform<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Flux applies the release's Role, which lacks the history, while this version's operator still runs.
 fn roll_back(platform: &Platform<'_>, release: Release) -> Result<()> {
-    accounts::withdraw(object::HISTORY);
     roll_out(platform, "Roll back", &release.kustomization(), release.commit)
 }
 

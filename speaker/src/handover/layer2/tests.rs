@@ -73,7 +73,7 @@ async fn captured_answer_of_the_previous_release_is_read_whole() {
 
     // The captured history has no failed node, so only the names that the speaker has heard carry over.
     let expected = HandoverState {
-        incarnation: Incarnation(0x6b3d_1461),
+        incarnation: Incarnation(0x6b42_97d2),
         answered: Arc::default(),
         med_counter: MedCounter::default(),
         history: serde_json::from_str(r#"{"heard": ["a", "c"]}"#).unwrap(),

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Result, ensure};
 use crds::names::object;
@@ -18,8 +17,6 @@ use crate::observers::checker::RECONNECT_GRACE;
 
 /// A process runs one test at a time.
 static EXPECTS_DENIALS: AtomicBool = AtomicBool::new(false);
-/// An object that the test has taken out of the roles, and when.
-static WITHDRAWN: Mutex<Option<(String, Timestamp)>> = Mutex::new(None);
 
 /// Time for the API server's RBAC cache to catch up after a restart or after permissions are restored.
 const RBAC_DELAY: SignedDuration = SignedDuration::from_secs(5);
@@ -27,11 +24,6 @@ const RBAC_DELAY: SignedDuration = SignedDuration::from_secs(5);
 /// Declares that the test provokes denied requests. The audit log must then have one.
 pub fn expect_denials() {
     EXPECTS_DENIALS.store(true, Ordering::Relaxed);
-}
-
-/// Declares that the test is about to apply roles that lack this object of lbstack's namespace.
-pub fn withdraw(name: &str) {
-    *WITHDRAWN.lock().unwrap_or_else(PoisonError::into_inner) = Some((format!("{NAMESPACE}/{name}"), Timestamp::now()));
 }
 
 /// Fails if the audit log has a denied request by lbstack's accounts while they had their shipped permissions.
@@ -46,11 +38,8 @@ pub(crate) fn verify(lab: &Lab, since: Mark) -> Result<()> {
     let refused = all.iter().filter(ours).filter(|entry| entry.code == 403);
     // No permission allows an event in a namespace that is being deleted.
     let refused = refused.filter(|entry| !entry.message.ends_with("because it is being terminated"));
-    let withdrawn = WITHDRAWN.lock().unwrap_or_else(PoisonError::into_inner).take();
-    let (excused, forbidden): (Vec<_>, Vec<_>) = refused.partition(|entry| {
-        revoked.iter().any(|(from, to)| (from..=to).contains(&&entry.at))
-            || withdrawn.as_ref().is_some_and(|(object, since)| entry.object == *object && entry.at >= *since)
-    });
+    let (excused, forbidden): (Vec<_>, Vec<_>) =
+        refused.partition(|entry| revoked.iter().any(|(from, to)| (from..=to).contains(&&entry.at)));
     for entry in excused {
         lab.log(format_args!("denied while the permissions were missing: {entry}"));
     }

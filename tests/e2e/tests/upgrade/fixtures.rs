@@ -36,6 +36,7 @@ pub(crate) fn write_if_requested(platform: &Platform<'_>, release: Release) -> R
     };
     get("configuration", &["configmap", "lbstack-configuration", "-n", NAMESPACE])?;
     get("ledger", &["configmap", "lbstack-ledger", "-n", NAMESPACE])?;
+    get("history", &["configmap", "lbstack-history", "-n", NAMESPACE])?;
     get("stack", &["lbs", "lbstack", "-n", NAMESPACE])?;
     get("speakers", &["speakers", "-n", NAMESPACE])?;
     get("services", &["services", "-n", SHOP, "--show-managed-fields"])?;

@@ -9,11 +9,14 @@ use crate::view::{Interface, InterfaceSelector, NodeFault, Port};
 const NODES: [&str; 4] = ["a", "b", "c", "d"];
 const ADDRESSES: [&str; 4] = [ADDRESS, "192.0.2.200", "198.51.100.7", "2001:db8::7"];
 
-fn draw_node(facts: &mut Facts, node: &str, dice: &mut Dice) {
-    let subnets: [&[&str]; 5] =
-        [&["192.0.2.1/24", "2001:db8::1/64"], &["192.0.2.1/25"], &["203.0.113.1/24"], &["192.0.2.11/32"], &[]];
-    let link = |name| Interface { carrier: !dice.rarely(), ..interface(name, 1, dice.pick(&subnets), dice.rarely()) };
-    facts.interfaces(node, ["eth0", "eth1", "wlan0"].map(link).into());
+const SUBNETS: [&[&str]; 5] =
+    [&["192.0.2.1/24", "2001:db8::1/64"], &["192.0.2.1/25"], &["203.0.113.1/24"], &["192.0.2.11/32"], &[]];
+
+/// All nodes have the same `subnets`, each on any of its interfaces. 0.9.0 lets a node without an address's subnet answer.
+fn draw_node(facts: &mut Facts, node: &str, mut subnets: [&[&str]; 3], dice: &mut Dice) {
+    subnets.rotate_left(dice.pick(&[0, 1, 2]));
+    let link = |(name, subnets)| Interface { carrier: !dice.rarely(), ..interface(name, 1, subnets, dice.rarely()) };
+    facts.interfaces(node, ["eth0", "eth1", "wlan0"].into_iter().zip(subnets).map(link).collect());
     facts.record(node).kube_proxy = dice.pick(&[KubeProxy::Healthy, KubeProxy::Unknown, KubeProxy::Unhealthy]);
     facts.record(node).fault = dice.rarely().then_some(NodeFault::Booting);
     facts.record(node).relays = true;
@@ -32,7 +35,8 @@ fn draw_node(facts: &mut Facts, node: &str, dice: &mut Dice) {
 
 fn draw(dice: &mut Dice) -> Facts {
     let mut facts = Facts::new(&NODES);
-    NODES.iter().for_each(|node| draw_node(&mut facts, node, dice));
+    let subnets = [(); 3].map(|()| dice.pick(&SUBNETS));
+    NODES.iter().for_each(|node| draw_node(&mut facts, node, subnets, dice));
     let any = InterfaceSelector::default();
     let selectors = [any.clone(), InterfaceSelector::named(["eth1", "wlan0"]), any.with_patterns(["^eth"]).unwrap()];
     let base = facts.advertisement().clone();
@@ -63,7 +67,7 @@ fn draw(dice: &mut Dice) -> Facts {
     facts
 }
 
-/// The digest comes from running this test on the election of release 0.8.0.
+/// The digest comes from running this test on the election of release 0.9.0.
 #[test]
 fn random_clusters_have_the_owners_interfaces_and_reasons_of_the_previous_release() {
     let (mut dice, mut results) = (Dice(0), String::new());
@@ -72,5 +76,5 @@ fn random_clusters_have_the_owners_interfaces_and_reasons_of_the_previous_releas
             results += &format!("{:?} {:?}\n", decision.owner, decision.outcome);
         }
     }
-    assert_eq!(hash::fnv1a(results.as_bytes()), 4_171_002_876_844_847_768);
+    assert_eq!(hash::fnv1a(results.as_bytes()), 2_672_033_627_777_410_268);
 }

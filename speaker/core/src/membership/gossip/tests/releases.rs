@@ -5,7 +5,7 @@ use crate::membership::crypto::{BootId, Decryptor, Key, Keyring};
 use crate::membership::record;
 
 fn fixture(name: &str) -> Vec<u8> {
-    std::fs::read(format!("{}/../../tests/fixtures/releases/0.8.0/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+    std::fs::read(format!("{}/../../tests/fixtures/releases/0.9.0/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
 /// The messages of all datagrams. Each is decrypted as the boot that its nonce names as the receiver.
@@ -48,16 +48,9 @@ fn datagrams_of_the_previous_release_are_read_whole() {
     for entry in messages.iter().flat_map(entries) {
         let Entry::Up { record: bytes, version: 1.., .. } = entry else { continue };
         let record = record::Record::decode(&bytes).unwrap();
-        assert_eq!(record.encode().unwrap().bytes, without_retired_section(&bytes));
+        assert_eq!(record.encode().unwrap().bytes, *bytes);
         records.push(record);
     }
     let of_b = records.iter().rfind(|record| record.node == "b".into()).expect("the record of node b");
     assert!(of_b.med_counter.is_some());
-}
-
-/// 0.8.0 still writes section 3, the range of its protocols.
-fn without_retired_section(record: &[u8]) -> Vec<u8> {
-    let retired = [3, 0, 2, 1, 1];
-    let start = record.windows(retired.len()).position(|window| window == retired).unwrap();
-    [&record[..start], &record[start + retired.len()..]].concat()
 }
