@@ -3,7 +3,7 @@ description: Shows what a pull request does to the addresses, announcements and 
 branding: {icon: git-pull-request, color: blue}
 inputs:
   version:
-    description: "The release of lbstack to run, such as 0.9.0. Default: that of this action."
+    description: "The release of lbstack to run, such as 0.10.0. Default: that of this action."
   repository:
     description: "The repository that publishes the release, as owner/name. Default: that of this action."
   download-token:

@@ -2,8 +2,8 @@ apiVersion: v2
 name: lbstack
 description: A GitOps-native load balancer for bare-metal Kubernetes
 type: application
-version: 0.9.0
-appVersion: 0.9.0
+version: 0.10.0
+appVersion: 0.10.0
 kubeVersion: ">=1.32.0-0"
 keywords: [load-balancer, bare-metal, bgp, arp, gitops]
 dependencies:

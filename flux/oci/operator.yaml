@@ -9,7 +9,7 @@ metadata:
 spec:
   interval: 1h
   url: oci://registry.example.com/manifests/lbstack
-  ref: {tag: 0.9.0}
+  ref: {tag: 0.10.0}
   # secretRef: {name: registry-login}
 ---
 apiVersion: kustomize.toolkit.fluxcd.io/v1

@@ -42,7 +42,7 @@ provider "helm" {
 resource "helm_release" "lbstack" {
   name             = "lbstack"
   chart            = var.chart
-  version          = "0.9.0"
+  version          = "0.10.0"
   namespace        = "lbstack-system"
   create_namespace = true
 

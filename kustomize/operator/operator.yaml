@@ -49,7 +49,7 @@ spec:
       containers:
         - name: operator
           # Speakers run the image of the operator. Set yours in a kustomization: `images: [{name: lbstack, newName: …}]`.
-          image: lbstack:0.9.0
+          image: lbstack:0.10.0
           imagePullPolicy: IfNotPresent
           command: [/lbstack, operator]
           env:
