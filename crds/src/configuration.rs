@@ -80,8 +80,8 @@ pub struct Content {
     /// A change that takes something away from this configuration needs an approval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub require_approval: bool,
-    /// Where the speakers run, so that the approval guard can compare it. Only a configuration with `require_approval`
-    /// has it, and none that 0.3.0 wrote.
+    /// Where the speakers run, so that an approval can cover it. The default placement is omitted unless the
+    /// configuration has `require_approval`. Releases before 0.10.0 omit any placement without that, and 0.3.0 omits all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speaker_placement: Option<SpeakerPlacement>,
     /// The address of the Kubernetes API, if the stack has one.

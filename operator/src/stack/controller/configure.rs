@@ -246,7 +246,7 @@ impl Controller {
         let change = self.active.as_ref().zip(wanted).filter(|(present, wanted)| wanted.digest != present.digest);
         let Some((present, wanted)) = change else {
             self.removals.remove(&pass);
-            // The guard also covers the speakers' placement, which is not part of the digest.
+            // The guard also covers the speakers' placement, which the active configuration may not record.
             let is_guarded = self.active.as_ref().is_some_and(|it| it.content.rollout == Rollout::Guarded);
             return holdings.is_none() && (is_guarded || self.has_lost_configuration());
         };

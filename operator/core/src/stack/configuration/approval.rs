@@ -5,7 +5,7 @@
 
 use super::accept::without_holders;
 use crate::digest::digest_of;
-use crds::configuration::{Content, SpeakerPlacement};
+use crds::configuration::Content;
 use serde_json::json;
 use std::collections::VecDeque;
 
@@ -30,25 +30,25 @@ pub fn required(active: &Content, wanted: &Content) -> Vec<Loss> {
 /// The ID of a change. Users commit it, so every release must compute the same. Its prefix keeps YAML from reading it as
 /// a number.
 ///
-/// The speakers' `placement` is part of the ID only if the change has no other effect, because the IDs of 0.3.0 do not
-/// cover it. Their ports are never part of it.
+/// The ID covers the speakers' placement whenever that changes, so that it approves no later typo there. It never covers
+/// their ports.
 #[must_use]
-pub fn id(active: &Content, wanted: &Content, placement: Option<SpeakerPlacement>) -> String {
-    let losses = required(active, wanted);
-    let is_only_placement = if losses.is_empty() {
-        without_holders(active) == without_holders(wanted)
-    } else {
-        // 0.4.0 did not count `NodeRules`.
-        losses.iter().filter(|loss| **loss != Loss::NodeRules).eq([&Loss::Placement])
-    };
-
+pub fn id(active: &Content, wanted: &Content) -> String {
     let [mut old, mut new] = [active, wanted].map(covered_by_id);
-    if is_only_placement {
-        // Only a configuration with `requireApproval` records the placement.
+    if changes_placement(active, wanted) {
         old.speaker_placement.clone_from(&active.speaker_placement);
-        new.speaker_placement = if losses.is_empty() { placement } else { wanted.speaker_placement.clone() };
+        new.speaker_placement = Some(wanted.speaker_placement.clone().unwrap_or_default());
     }
     format!("change-{}", &digest_of(&json!([old, new]))[..ID_DIGITS])
+}
+
+/// A configuration with `requireApproval` lacks a placement only if 0.3.0 wrote it, and the upgrade then records one.
+fn changes_placement(active: &Content, wanted: &Content) -> bool {
+    if active.require_approval && active.speaker_placement.is_none() {
+        return false;
+    }
+    let [old, new] = [active, wanted].map(|content| content.speaker_placement.clone().unwrap_or_default());
+    old != new
 }
 
 /// The configurations that were active before the present one, newest first.

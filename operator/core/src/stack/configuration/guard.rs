@@ -64,7 +64,8 @@ pub fn apply(
         None => before.clone(),
     };
     let keeps_nodes = after.iter().filter(|node| node.interfaces.is_some()).count() == before.len();
-    if keeps_nodes && evaluation.content.as_ref() == Some(active) {
+    // A recorded placement has passed the guard, even if the DaemonSet has yet to get it.
+    if (keeps_nodes || active.speaker_placement.is_some()) && evaluation.content.as_ref() == Some(active) {
         return;
     }
 
@@ -114,7 +115,7 @@ fn hold(evaluation: &Evaluation, [active, wanted]: [&Content; 2], cluster: Surro
         return None;
     }
 
-    let id = approval::id(active, wanted, placement(evaluation));
+    let id = approval::id(active, wanted);
     let removals = Vec::from_iter(losses.iter().map(ToString::to_string));
     outcomes.retain(|outcome| !removals.contains(outcome));
     Some(Hold { is_approved: evaluation.approved() == Some(&id), id, removals, outcomes })
@@ -124,7 +125,7 @@ fn hold(evaluation: &Evaluation, [active, wanted]: [&Content; 2], cluster: Surro
 #[must_use]
 pub fn id(evaluation: &Evaluation, active: &Content) -> Option<String> {
     let wanted = evaluation.content.as_ref().filter(|wanted| is_on(active, wanted) || active.require_approval)?;
-    Some(approval::id(active, wanted, placement(evaluation)))
+    Some(approval::id(active, wanted))
 }
 
 /// Whether the guard could hold a change back in some cluster. `placements` are those of the speakers before and after.
@@ -155,10 +156,6 @@ pub fn may_hold(active: &Content, wanted: &Content, placements: [SpeakerPlacemen
 /// The guard of the active configuration also evaluates the commit that turns it off.
 fn is_on(active: &Content, wanted: &Content) -> bool {
     active.rollout == Rollout::Guarded || wanted.rollout == Rollout::Guarded
-}
-
-pub(super) fn placement(evaluation: &Evaluation) -> Option<SpeakerPlacement> {
-    evaluation.spec.as_ref().map(|spec| (&daemonset::settings(spec)).into())
 }
 
 impl Hold {

@@ -3,8 +3,8 @@
 //! Removing MetalLB's chart deletes its CRDs, and with them every object. That is no change that the user has asked
 //! for, so such an object stays active until it returns or its removal is approved.
 
+use super::Evaluation;
 use super::accept::Accepted;
-use super::{Evaluation, guard};
 use crate::address::status::warnings::Warning;
 use crate::stack::error::ValidationError;
 use crate::stack::input::manifests::{DirectObjects, Stack};
@@ -230,7 +230,7 @@ pub(super) fn keep_lost_unless_approved(
     }
 
     let removed = remove();
-    let id = removed.content.as_ref().map(|wanted| super::approval::id(active, wanted, guard::placement(&removed)));
+    let id = removed.content.as_ref().map(|wanted| super::approval::id(active, wanted));
     if id.is_some() && removed.approved() == id.as_deref() {
         return removed;
     }

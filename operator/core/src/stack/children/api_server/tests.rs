@@ -223,7 +223,7 @@ fn approval_id_does_not_depend_on_the_namespace() {
         let mut cluster = cluster();
         let specs = [with_address(json!({"requireApproval": true})), json!({"requireApproval": true})];
         let [old, new] = specs.map(|spec| cluster.apply(commit(spec)).configuration.unwrap().content);
-        approval::id(&old, &new, None)
+        approval::id(&old, &new)
     };
     assert_eq!(id(json!({"name": "main"})), id(json!({"name": "main", "namespace": "lb"})));
 }

@@ -8,7 +8,9 @@ use crate::stack::error::{ErrorCollector, one_of};
 use crate::stack::input::manifests::Direct;
 use crds::IPAddressPoolSpec;
 use crds::condition::Reason;
-use crds::configuration::{AcceptedL2Advertisement, AcceptedPool, ApiServerSettings, Content, Origin, SpeakerSettings};
+use crds::configuration::{
+    AcceptedL2Advertisement, AcceptedPool, ApiServerSettings, Content, Origin, SpeakerPlacement, SpeakerSettings,
+};
 use crds::duration;
 use crds::stack::{LOG_LEVELS, LoadBalancerStackSpec};
 use std::collections::BTreeSet;
@@ -157,7 +159,8 @@ pub(super) fn content(spec: &LoadBalancerStackSpec) -> Content {
     let speakers = spec.speakers.clone().unwrap_or_default();
     let require_approval = spec.require_approval.unwrap_or_default();
     let returns_to_preferred = profile::returns_to_preferred(spec);
-    let speaker_placement = require_approval.then(|| (&speakers).into());
+    let placement = SpeakerPlacement::from(&speakers);
+    let speaker_placement = (require_approval || placement != SpeakerPlacement::default()).then_some(placement);
     Content {
         load_balancer_class: spec.load_balancer_class.clone().unwrap_or_default(),
         on_removal: spec.on_removal.unwrap_or_default(),

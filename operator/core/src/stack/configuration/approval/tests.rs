@@ -283,6 +283,45 @@ fn id_of_one_placement_approves_no_other() {
     assert_ne!(id(&cluster.apply(commit(&in_rack("b")))), id(&cluster.apply(commit(&in_rack("c")))));
 }
 
+#[test]
+fn approval_of_a_change_does_not_cover_a_later_edit_of_the_placement() {
+    let affinity = json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [
+        {"matchExpressions": [{"key": "rack", "operator": "In", "values": ["typo"]}]},
+    ]}}});
+    let edits = [
+        json!({"nodeSelector": {"rack": "typo"}}),
+        json!({"affinity": affinity}),
+        json!({"controlPlane": false}),
+        json!({"tolerations": [{"key": "edge", "operator": "Exists"}]}),
+    ];
+    for require_approval in [false, true] {
+        for present in [json!({}), json!({"nodeSelector": {"rack": "a"}})] {
+            let old = guarded(&json!({"requireApproval": require_approval, "speakers": present}));
+            let mut silenced = old.clone();
+            silenced["pools"][0]["advertise"] = json!("None");
+            let id = id(&running(&old, &["a"]).apply(commit(&silenced)));
+            assert_eq!(running(&old, &["a"]).apply(commit(&approved(&silenced, &id))).evaluation.errors, []);
+
+            for edit in &edits {
+                silenced["speakers"] = edit.clone();
+                let decision = running(&old, &["a"]).apply(commit(&approved(&silenced, &id)));
+                assert_eq!(decision.evaluation.errors.len(), 1, "{old} became {silenced}");
+            }
+        }
+    }
+}
+
+#[test]
+fn unchanged_placement_is_not_part_of_the_id() {
+    let id_with = |speakers: Value| {
+        let old = guarded(&json!({"requireApproval": false, "speakers": speakers}));
+        let mut silenced = old.clone();
+        silenced["pools"][0]["advertise"] = json!("None");
+        id(&running(&old, &["a"]).apply(commit(&silenced)))
+    };
+    assert_eq!(id_with(json!({"nodeSelector": {"rack": "a"}})), id_with(json!({})));
+}
+
 /// A cluster whose configuration 0.3.0 wrote for this stack.
 fn upgraded(spec: &Value) -> Cluster {
     let content = Content { speaker_placement: None, ..running(spec, &[]).state().configuration.unwrap().content };
@@ -298,9 +337,10 @@ fn upgrade_records_the_placement_without_an_approval() {
     assert!(decision.configuration.unwrap().content.speaker_placement.is_some());
 }
 
-/// Each `id` in the file is what `lbstack plan` of 0.3.0 printed for the change from `old` to `new`.
+/// Each `id` in the file is what `lbstack plan` of 0.3.0 printed for the change from `old` to `new`. It left the placement
+/// out, so it must not approve a change of that.
 #[test]
-fn id_that_0_3_0_printed_approves_the_same_change() {
+fn id_that_0_3_0_printed_approves_the_same_change_with_the_same_placement() {
     let with_defaults_of_0_3_0 = |fields: &Value| {
         let mut spec = guarded(fields);
         spec["rollout"] = json!("Staged");
@@ -314,9 +354,14 @@ fn id_that_0_3_0_printed_approves_the_same_change() {
     assert!(!changes.is_empty());
     for change in changes {
         let [old, new] = [&change["old"], &change["new"]].map(with_defaults_of_0_3_0);
+        if old["speakers"] != new["speakers"] {
+            let decision = running(&old, &[]).apply(commit(&approved(&new, change["id"].as_str().unwrap())));
+            assert_ne!(id(&decision), change["id"], "{change}");
+            continue;
+        }
         for mut cluster in [running(&old, &[]), upgraded(&old)] {
             let [active, wanted] = [&cluster, &running(&new, &[])].map(|it| it.state().configuration.unwrap().content);
-            assert_eq!(super::id(&active, &wanted, None), change["id"], "{change}");
+            assert_eq!(super::id(&active, &wanted), change["id"], "{change}");
             assert_eq!(cluster.apply(commit(&approved(&new, change["id"].as_str().unwrap()))).evaluation.errors, []);
         }
     }
