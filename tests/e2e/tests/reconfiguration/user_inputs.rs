@@ -70,10 +70,11 @@ fn requests(lab: &Lab) -> Result<()> {
         has(&platform, service, &format!("192.168.33.{host}"))?;
     }
     platform.wait_address(SHOP, "a-app", DEFAULT_TIMEOUT)?;
-    let warning = platform.wait_warning(SHOP, "singular", "RequestIgnored")?;
+    let warning = platform.wait_warning(SHOP, "singular", "InvalidRequest")?;
     let names_both =
         warning.contains("metallb.universe.tf/loadBalancerIP ") && warning.ends_with(".tf/loadBalancerIPs");
     ensure!(names_both, "the Warning is {warning:?}");
+    ensure!(platform.addresses(SHOP, "singular")?.is_empty(), "the Service with the misspelt key has an address");
 
     swap.apply_services(lab)?;
     has(&platform, "one", "192.168.33.229")?;

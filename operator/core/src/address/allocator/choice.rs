@@ -10,7 +10,7 @@
 
 use self::slots::Slot;
 use super::settings::{Labels, Settings};
-use crate::address::input::request::{MAX_ADDRESSES, Refusal, Request};
+use crate::address::input::request::{MAX_ADDRESSES, Refusal, Request, check_spelling};
 use crate::address::registry::Registry;
 use crate::address::registry::blocked::{Blocked, Blocker};
 use crate::address::registry::pool::Pool;
@@ -61,7 +61,9 @@ pub(super) enum Choice {
 pub(super) fn request(registry: &Registry, record: &Record, held: &[Held]) -> Result<Request, Refusal> {
     let request = Request::of(&record.facts)?;
     if held.is_empty() {
-        request.or_fallback(&record.facts, |address| registry.addresses.pool_offering(address))
+        let request = request.or_fallback(&record.facts, |address| registry.addresses.pool_offering(address))?;
+        check_spelling(&record.facts.annotations, &request)?;
+        Ok(request)
     } else {
         let is_own = |source: &Blocker| matches!(source, Blocker::Exchange(to) if *to == record.facts.key);
         let is_promised = |address: IpAddr| {

@@ -37,8 +37,14 @@ fn ignored(registry: &Registry, record: &Record) -> Vec<String> {
     if registry.addresses.pool_index.is_none() || (facts.annotations.is_empty() && facts.external_ips.is_empty()) {
         return Vec::new();
     }
+    let request = choice::request(registry, record, &record.held);
+    if request.is_err() && record.held.is_empty() {
+        // The refusal names the annotation to correct first. That one is not ignored, even if it is unknown.
+        return Vec::new();
+    }
+
     let mut ignored = request::unknown_annotations(&facts.annotations);
-    if let Ok(request) = choice::request(registry, record, &record.held) {
+    if let Ok(request) = request {
         let holds = |address| record.assigned().any(|held| held == address);
         ignored.extend(request::unread_addresses(facts, &request, holds, |a| {
             registry.addresses.pool_offering(a).is_some()

@@ -15,7 +15,7 @@ mod fallback;
 mod unknown;
 
 pub(crate) use fallback::unread_addresses;
-pub(crate) use unknown::unknown_annotations;
+pub(crate) use unknown::{check_spelling, unknown_annotations};
 
 /// The maximum number of addresses that one Service can request.
 pub const MAX_ADDRESSES: usize = 8;

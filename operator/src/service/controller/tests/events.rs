@@ -187,7 +187,7 @@ async fn an_obsolete_write_emits_no_event() {
 async fn a_misspelt_annotation_gets_one_warning_also_across_a_restart() {
     let mut world = World::start(Fence::held_for_tests());
     world.create("a", "");
-    let annotations = json!({"metallb.io/loadBalancerIP": "192.0.2.5"});
+    let annotations = json!({"metallb.io/allow-shared-ips": "dns"});
     world.server().edit("a", |service| service["metadata"]["annotations"] = annotations);
     for _ in 0..2 {
         world.sync();

@@ -82,7 +82,7 @@ fn an_external_ip_counts_only_if_a_fitting_pool_could_hand_it_out() {
 }
 
 #[test]
-fn an_unknown_annotation_is_reported_with_the_nearest_right_one() {
+fn holder_keeps_its_address_and_is_told_the_right_key_for_an_unknown_annotation() {
     for (written, right) in [
         ("metallb.universe.tf/loadBalancerIP", "metallb.universe.tf/loadBalancerIPs"),
         ("metallb.io/load-balancer-ips", "metallb.io/loadBalancerIPs"),
@@ -92,10 +92,76 @@ fn an_unknown_annotation_is_reported_with_the_nearest_right_one() {
         ("metallb.io/always-announce", "lbstack.dev/always-announce"),
         ("lbipam.cilium.io/sharing-key", "lbstack.dev/allow-shared-ip"),
     ] {
-        let world = run(annotated(service("web", 1), written, "192.0.2.5"));
+        let value = if right.ends_with("address-pool") { "b" } else { "192.0.2.5" };
+        let mut world = run(shows(annotated(service("web", 1), written, value), "192.0.2.0", OPERATOR_STATUS));
+        world.restart();
+        world.run();
         assert_eq!(world.addresses("web"), ["192.0.2.0"]);
         let ignored = ignored(&world);
         assert!(ignored.starts_with(&format!("annotation {written} ")) && ignored.ends_with(right), "{ignored}");
+    }
+}
+
+/// The key with one character lost, added, replaced or swapped with the next, at each position.
+fn typos(key: &str) -> Vec<String> {
+    let mut typos = Vec::new();
+    for (at, character) in key.char_indices() {
+        let (before, after) = (&key[..at], &key[at + 1..]);
+        typos.extend([format!("{before}{after}"), format!("{before}x{character}{after}"), format!("{before}x{after}")]);
+        typos.extend(after.split_at_checked(1).map(|(next, rest)| format!("{before}{next}{character}{rest}")));
+    }
+    typos.retain(|typo| typo != key);
+    typos
+}
+
+#[track_caller]
+fn assert_waits_for(written: &str, value: &str, name: &str) {
+    assert!(crate::address::input::request::is_request_annotation(written), "{written}");
+    let world = run(annotated(service("web", 1), written, value));
+    let message = world.message("web");
+    assert_eq!(world.waits("web"), Some(WaitingReason::InvalidRequest), "{written}: {message}");
+    assert!(message.starts_with(&format!("annotation {written} ")) && message.ends_with(name), "{message}");
+}
+
+#[test]
+fn new_service_waits_after_any_typo_in_the_key_of_its_pool_or_address() {
+    for prefix in ["lbstack.dev", "metallb.io", "metallb.universe.tf"] {
+        for (name, value) in [("/address-pool", "b"), ("/loadBalancerIPs", "192.0.2.9")] {
+            typos(&format!("{prefix}{name}")).iter().for_each(|written| assert_waits_for(written, value, name));
+        }
+    }
+}
+
+#[test]
+fn new_service_waits_if_it_guesses_the_key_of_its_pool_or_address() {
+    let pools = ["lbstack.dev/pool", "metallb.io/ip-address-pool", "metallb/addressPool", "address-pool"];
+    pools.iter().for_each(|written| assert_waits_for(written, "b", "/address-pool"));
+    let addresses = ["lbstack.dev/ip", "lbstack.io/address", "metallb.io.load-balancer-ip", "loadBalancerIP"];
+    addresses.iter().for_each(|written| assert_waits_for(written, "192.0.2.9", "/loadBalancerIPs"));
+}
+
+#[test]
+fn new_service_gets_its_address_once_the_right_key_is_there() {
+    let mut world = run(annotated(service("web", 1), "metallb.io/adress-pool", "b"));
+    world.edit("web", |facts| _ = facts.annotations.insert("metallb.io/address-pool".into(), "b".into()));
+    world.run();
+    assert_eq!(world.addresses("web"), ["192.0.2.8"]);
+    assert!(ignored(&world).contains("metallb.io/adress-pool"));
+}
+
+#[test]
+fn new_service_does_not_wait_for_a_key_that_requests_no_pool_or_address() {
+    for (written, value) in [
+        ("metallb.io/allow-shared-ips", "192.0.2.9"),
+        ("metallb.io/shared-ip", "192.0.2.9"),
+        ("metallb.universe.io/ip-allocated-from-pool", "b"),
+        ("lbstack.dev/always-anounce", "true"),
+        ("metallb.io/adress-pool", " "),
+        ("metal3.io/address-pool", "b"),
+        ("example.com/address-pool", "b"),
+        ("pool", "b"),
+    ] {
+        assert_eq!(run(annotated(service("web", 1), written, value)).addresses("web"), ["192.0.2.0"], "{written}");
     }
 }
 

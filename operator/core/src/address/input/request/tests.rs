@@ -72,11 +72,11 @@ fn only_annotations_that_ask_something_are_kept() {
             assert!(is_request_annotation(&format!("{prefix}{name}")));
         }
     }
-    for key in ["lbstack.dev/other", "metallb.universe.io/address-pool", "kube-vip.io/loadbalancerIPs"] {
+    for key in ["lbstack.dev/other", "metallb.universe.io/address-pool", "address-pool", "kube-vip.io/loadbalancerIPs"]
+    {
         assert!(is_request_annotation(key), "{key}");
     }
-    for key in
-        ["lbstack.dev/always-announce", "example.com/address-pool", "address-pool", "metallb.io/ip-allocated-from-pool"]
+    for key in ["lbstack.dev/always-announce", "example.com/address-pool", "pool", "metallb.io/ip-allocated-from-pool"]
     {
         assert!(!is_request_annotation(key), "{key}");
     }
