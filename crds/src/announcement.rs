@@ -76,6 +76,9 @@ reasons! {
     AllNodesExcluded = "AllNodesExcluded", Warning,
         "every node that could answer has the label node.kubernetes.io/exclude-from-external-load-balancers",
         "remove the label from one node, or set speakers.ignoreExcludeLabel";
+    PodsOffSubnet = "PodsOffSubnet", Warning,
+        "externalTrafficPolicy is Local, and the pods run only on nodes without an interface in the address's subnet",
+        "run a pod on a node in that subnet, or set externalTrafficPolicy: Cluster";
     NodeAddress = "NodeAddress", Info,
         "the address is the node's own, so no speaker announces it and it cannot fail over",
         "if you need failover, run several nodes and use a pool of unused addresses";
@@ -112,6 +115,10 @@ reasons! {
          lbstack.dev/loadBalancerIPs or spec.apiServer and exclude this one from its pool";
     AnotherSpeaker = "AnotherSpeaker", Error, "a node that was not elected keeps answering for the address",
         "if MetalLB or another load balancer runs on that node, remove it; lbstack takes over when its replies stop";
+    Tentative = "Tentative", Error, "the address is new and in the nodes' subnet, so its routes wait for a conflict probe",
+        "wait a few seconds; if this stays, check that a node in that subnet has a speaker and a carrier";
+    ProbePassed = "ProbePassed", Error, "no other host uses the new address, and its routes wait for the operator",
+        "wait a few seconds; if this stays, check that the operator runs";
     NoPeer = "NoPeer", Error, "no peer of this node gets the route",
         "check the advertisement's peers and the peers' nodeSelectors, and set dualStackAddressFamily on a peer of the \
          other address family";
@@ -165,6 +172,11 @@ reasons! {
          there; if no node is meant to have it, turn allowNodeAddresses off";
     ProtectedPort = "ProtectedPort", Warning, "a Service on a node's own address captures a port that the node needs",
         "change the Service's port; if the node does not need it, set the pool's protectedPorts without it";
+
+    // The operator compares the holders of a shared address.
+    HiddenServiceShared = "HiddenServiceShared", Warning,
+        "a Service shares an address that is announced where the advertisements' serviceSelectors leave that Service out",
+        "give it another allow-shared-ip key, or give all holders of the address labels that the same advertisements select";
 
     // MetalLB's objects.
     MetalLBObjectInvalid = "MetalLBObjectInvalid", Warning,
@@ -227,7 +239,9 @@ impl AnnouncementReason {
                 | Self::NoAdvertisement
                 | Self::NoCommonNode
                 | Self::AllNodesExcluded
+                | Self::PodsOffSubnet
                 | Self::AddressOfOtherNode
+                | Self::Tentative
         )
     }
 

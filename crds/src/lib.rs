@@ -31,6 +31,7 @@ pub mod stack;
 pub mod stack_status;
 pub mod status;
 pub mod support;
+pub mod tentative;
 
 pub use bfd_profile::{BFDProfile, BFDProfileSpec};
 pub use bgp_advertisement::{BGPAdvertisement, BGPAdvertisementSpec};

@@ -1,9 +1,11 @@
-//! The rank of a Service among the holders of a shared address, as its condition `lbstack.dev/Allocated` stores it.
+//! What a Service's condition `lbstack.dev/Allocated` stores about a shared address, for the operator and the speakers.
 //!
 //! Holders are ordered by their rank, and then by the time of that condition. The time alone is not enough: it has whole
 //! seconds, and a Service with two addresses can be the first holder of one and the second of the other.
 
 use std::net::IpAddr;
+
+use resolved::Selection;
 
 /// The rank of a holder whose condition states none.
 pub const FIRST_RANK: u32 = 1;
@@ -25,9 +27,42 @@ pub fn rank_in(message: &str, address: IpAddr) -> u32 {
     message.split("; ").filter_map(read).fold(FIRST_RANK, u32::max)
 }
 
+/// Precedes the digest of the sharing terms, at the end of the condition's message.
+pub const TERMS: &str = "; sharing terms ";
+
+/// Appends the Service's [`Selection`] to the digest of its other sharing terms.
+#[must_use]
+pub fn terms_with(digest: &str, selection: Selection) -> String {
+    format!("{digest}-{:08x}", selection.0)
+}
+
+/// Splits stored sharing terms into their digest and the selection under which the operator let the Service share.
+/// Releases before 0.10.0 stored no selection.
+#[must_use]
+pub fn split_terms(terms: &str) -> (&str, Option<Selection>) {
+    match terms.split_once('-') {
+        Some((digest, selection)) => (digest, u32::from_str_radix(selection, 16).ok().map(Selection)),
+        None => (terms, None),
+    }
+}
+
+/// Reads the selection from the condition's message.
+#[must_use]
+pub fn selection_in(message: &str) -> Option<Selection> {
+    split_terms(message.rsplit_once(TERMS)?.1).1
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn selection_is_read_back_and_earlier_terms_have_none() {
+        let terms = terms_with("0a1b2c3d", Selection(0xbeef));
+        assert_eq!(terms, "0a1b2c3d-0000beef");
+        assert_eq!(selection_in(&format!("192.0.2.1 from pool a{TERMS}{terms}")), Some(Selection(0xbeef)));
+        assert_eq!(split_terms("0a1b2c3d"), ("0a1b2c3d", None));
+    }
 
     #[test]
     fn rank_is_read_for_its_address_and_no_quoted_text_improves_it() {

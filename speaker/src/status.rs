@@ -186,12 +186,13 @@ fn unanswered(decision: &Decision) -> impl Iterator<Item = (&IpAddr, &AddressDec
 
 fn withheld(decision: &Decision) -> impl Iterator<Item = WithheldAddress> {
     unanswered(decision).map(|(address, entry, reason)| {
-        let foreign_host = decision.foreign_hosts.get(address).map(|mac| format!("{mac}: ")).unwrap_or_default();
+        let message = message(decision, address, reason);
+        let foreign_host = decision.foreign_hosts.get(address);
         WithheldAddress {
             address: address.to_string(),
             services: services(entry),
             reason: reason.as_str().to_owned(),
-            message: Some(format!("{foreign_host}{}", message(decision, address, reason))),
+            message: Some(foreign_host.map_or_else(|| message.to_owned(), |host| reasons::with_host(*host, message))),
         }
     })
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
+
 use crate::{Labels, Pool, PoolName, Selector, any_matches};
 
 /// The LOCAL_PREF of an advertisement that sets none.
@@ -78,4 +80,22 @@ pub fn covers<'a>(
     services: impl IntoIterator<Item = &'a Labels>,
 ) -> bool {
     pool.advertise && pools.contains(&pool.name) && services.into_iter().any(|labels| any_matches(selectors, labels))
+}
+
+/// A digest of the advertisements whose `serviceSelectors` select a Service. It is stored, so it must not change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Selection(pub u32);
+
+impl Selection {
+    /// `advertisements` are the `serviceSelectors` of all advertisements of a configuration, those of layer 2 first.
+    pub fn of<'a>(advertisements: impl Iterator<Item = &'a [Selector]>, labels: &Labels) -> Self {
+        const FNV_PRIME: u32 = 16_777_619;
+        let mut digest = 0_u32;
+        for (number, selectors) in (1..).zip(advertisements.filter(|selectors| !selectors.is_empty())) {
+            if any_matches(selectors, labels) {
+                digest = (digest ^ number).wrapping_mul(FNV_PRIME);
+            }
+        }
+        Self(digest)
+    }
 }

@@ -19,7 +19,7 @@ mod relay;
 mod selector;
 
 pub use address_range::{AddressRange, AddressRangeError};
-pub use advertisement::{BgpAdvertisement, DEFAULT_LOCAL_PREF, covers, reaches};
+pub use advertisement::{BgpAdvertisement, DEFAULT_LOCAL_PREF, Selection, covers, reaches};
 pub use bfd_profile::BfdProfile;
 pub use family::{Family, bits};
 pub use interface_selector::{InterfaceSelector, PatternError, SelectedBy, select_interfaces};

@@ -12,7 +12,10 @@ use std::rc::Rc;
 
 use ipnet::IpNet;
 
-use crate::{ConfiguredPeer, Family, InterfaceSelector, Labels, Pool, PoolName, Selector, any_matches, reaches};
+use crate::{
+    ConfiguredPeer, Family, InterfaceSelector, Labels, Pool, PoolName, SelectedBy, Selector, any_matches, reaches,
+    select_interfaces,
+};
 
 mod interfaces;
 
@@ -47,6 +50,8 @@ pub struct Node<'a> {
 pub struct Paths<'a> {
     /// Addresses with the same class have the same paths, so a caller can reuse what it derives from them.
     pub class: usize,
+    /// The smallest subnet with the address that any node has.
+    pub subnet: Option<IpNet>,
     /// The paths with ARP or NDP.
     pub layer2: ByNode<Subnets<'a>>,
     /// The paths with BGP.
@@ -89,6 +94,9 @@ pub enum Obstacle {
     Excluded,
     /// No interface of the node fits the address.
     NoInterface,
+    /// Another node has the address's subnet, alive or not, and this one has not. The clients are in that subnet, so they
+    /// would never hear this node.
+    OffSubnet,
 }
 
 /// Applies one configuration to one set of nodes.
@@ -153,6 +161,7 @@ impl<'a> PathFinder<'a> {
             let routers = self.nodes.iter().map(|node| self.routers(class, node));
             Rc::new(Paths {
                 class: number,
+                subnet: class.smallest_subnet,
                 layer2: ByNode { advertisements: class.layer2.clone(), nodes: subnets.collect() },
                 bgp: ByNode { advertisements: class.bgp.clone(), nodes: routers.collect() },
             })
@@ -163,7 +172,27 @@ impl<'a> PathFinder<'a> {
         let advertisements = self.layer2.selecting(&class.layer2, node)?;
         class.admit(node)?;
         let selectors = Vec::from_iter(advertisements.iter().map(|at| self.layer2.list[*at].via));
-        Subnets::new(advertisements, &selectors, &node.interfaces, address).ok_or(Obstacle::NoInterface)
+        let subnets = Subnets::new(advertisements, &selectors, &node.interfaces, address);
+        let subnets = subnets.ok_or(Obstacle::NoInterface)?;
+
+        let has_subnet = node.interfaces.iter().any(|interface| interface.is_on_link(address));
+        if class.smallest_subnet.is_none() || has_subnet || self.names_segment(&selectors, node, address) {
+            Ok(subnets)
+        } else {
+            Err(Obstacle::OffSubnet)
+        }
+    }
+
+    /// Whether the advertisements name an interface of a node that may be on the segment of an address, although it lacks
+    /// that subnet. It has no address at all, like many VLAN interfaces, or shares another subnet with that segment.
+    fn names_segment(&self, selectors: &[&InterfaceSelector], node: &Node<'a>, address: IpAddr) -> bool {
+        let (by, selected) = select_interfaces(selectors, &node.interfaces, |interface| interface.name);
+        let may_be_on_segment = |named: &&Interface<'_>| {
+            let all = self.nodes.iter().flat_map(|other| &other.interfaces);
+            let mut on_segment = all.filter(|interface| interface.is_on_link(address));
+            named.networks().next().is_none() || on_segment.any(|interface| interface.shares_subnet(named))
+        };
+        by == SelectedBy::Name && selected.iter().any(may_be_on_segment)
     }
 
     fn routers(&self, class: &Class, node: &Node<'a>) -> Result<Routers<'a>, Obstacle> {

@@ -404,7 +404,8 @@ impl Driver for Controller {
             self.events.push(key, &record.uid, events);
         }
         let Some(allocation) = &record.allocation else { return };
-        let desired = DesiredStatus::of(allocation, record.announced.as_ref(), &record.observed)
+        let tentative = self.allocator.tentative(key);
+        let desired = DesiredStatus::of(allocation, &tentative, record.announced.as_ref(), &record.observed)
             .with_reachability(&record.reachable);
         let Some(change) = desired.change(&record.observed, Timestamp::now()) else {
             record.requested = None;

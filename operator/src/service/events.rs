@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::events::EventType;
 use operator_core::address::input::view::ObservedStatus;
-use operator_core::address::status::allocation::{Notes, Risk};
+use operator_core::address::status::allocation::{Notes, Risk, for_people};
 use operator_core::address::{Allocation, Allocator, ServiceKey, Yielded};
 use std::net::IpAddr;
 
@@ -59,7 +59,14 @@ pub(crate) fn for_change(
     }
     events.extend(released(change, before));
     let of = |type_: ConditionType| change.set.iter().find(|condition| condition.type_ == type_.as_str());
-    if of(ConditionType::ServiceAllocated).is_some() || change.addresses.as_ref().is_some_and(|new| !new.is_empty()) {
+    let has_news = |now: &Condition| {
+        let is_same =
+            |known: &Condition| known.reason == now.reason && for_people(&known.message) == for_people(&now.message);
+        !before.allocated.as_ref().is_some_and(is_same)
+    };
+    if of(ConditionType::ServiceAllocated).is_some_and(has_news)
+        || change.addresses.as_ref().is_some_and(|new| !new.is_empty())
+    {
         // This uses the change instead of the allocation. After a conflict, the write happens later than the decision
         // that assigned the address.
         let gains = change.addresses.iter().flatten().any(|address| !before.addresses.contains(address));

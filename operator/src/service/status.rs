@@ -6,6 +6,7 @@
 
 use crds::announcement::AnnouncementReason;
 use crds::condition::{ConditionType, condition, set};
+use crds::tentative::Tentative;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
 use operator_core::address::input::view::ObservedStatus;
@@ -45,14 +46,15 @@ pub(crate) struct Change {
 }
 
 impl DesiredStatus {
-    /// Derives the status from the allocator's decision and the latest announcement.
+    /// Derives the status from the allocator's decision, its tentative addresses and the latest announcement.
     pub(crate) fn of(
         allocation: &Allocation,
+        tentative: &[Tentative],
         announced: Option<&AnnouncedCondition>,
         observed: &ObservedStatus,
     ) -> Self {
         let addresses = allocation.addresses();
-        let allocated = match allocation.condition() {
+        let allocated = match allocation.condition().map(|condition| condition.with_tentative(tentative)) {
             Some(it) => Desired::Is(condition(ConditionType::ServiceAllocated, it.allocated, it.reason, it.message)),
             None if *allocation == Allocation::LeaveAlone => Desired::Leave,
             None => Desired::Absent,

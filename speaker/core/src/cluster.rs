@@ -86,21 +86,43 @@ impl<'a> Cluster<'a> {
     /// The paths that an address has for the sake of some of its Services.
     pub(crate) fn paths<'s>(
         &self,
-        holding: &Holding<'_>,
+        holding: &Holding<'s>,
         pool: &Pool,
         services: impl Iterator<Item = &'s Service> + Clone,
     ) -> Rc<Paths<'a>> {
-        self.finder.paths(holding.address, pool, services.map(|it| &it.labels), self.is_api_server(holding))
+        let labels = services.map(|service| holding.labels_of(service, &self.view.configuration));
+        self.finder.paths(holding.address, pool, labels, self.is_api_server(holding))
     }
 
     /// The paths that an address would have if no node had the exclude label.
     pub(crate) fn paths_without_exclusion<'s>(
         &self,
-        address: IpAddr,
+        holding: &Holding<'s>,
         pool: &Pool,
         services: impl Iterator<Item = &'s Service> + Clone,
     ) -> Rc<Paths<'a>> {
-        self.finder.paths(address, pool, services.map(|it| &it.labels), true)
+        let labels = services.map(|service| holding.labels_of(service, &self.view.configuration));
+        self.finder.paths(holding.address, pool, labels, true)
+    }
+
+    /// The interfaces of a node that have the address on-link, with or without carrier.
+    pub(crate) fn on_link(&self, node: &NodeState<'a>, address: IpAddr) -> impl Iterator<Item = &'a Interface> {
+        let filter = &self.view.configuration.settings.interface_filter;
+        let interfaces = node.record.into_iter().flat_map(|record| &record.interfaces);
+        interfaces.filter(move |it| filter.admits(it.name.as_str()) && it.for_paths().is_on_link(address))
+    }
+
+    /// Whether some node would send a route to the address, but must wait for its conflict probe.
+    ///
+    /// A host route wins over the route of the subnet, so it would take the routed clients of a host that has the
+    /// address. No probe can reach an address outside the nodes' subnets, so its routes do not wait.
+    pub(crate) fn awaits_probe(&self, holding: &Holding<'_>) -> bool {
+        if !holding.is_tentative() || self.view.node_addresses.contains_key(&holding.address) {
+            return false;
+        }
+        let Ok(pool) = self.pools.announcing(holding.address) else { return false };
+        let paths = self.paths(holding, pool, holding.served(Needs::UsableEndpoint));
+        paths.subnet.is_some() && self.routed(holding, &paths).next().is_some()
     }
 
     /// The nodes that have a path to a router, and an endpoint of every `Local` Service; by name.

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use resolved::{OwnPods, PoolIndex, RelayExemptions};
 
 use crate::view::{
-    Configuration, EXCLUDE_LABEL, Few, Node, NodeAddress, NodeAddresses, NodeName, NodeRole, Pool, PoolName, Probing,
-    Selector, Service, ServiceName, Services, Settings, View,
+    Configuration, EXCLUDE_LABEL, Few, Labels, Node, NodeAddress, NodeAddresses, NodeName, NodeRole, Pool, PoolName,
+    Probing, Selector, Service, ServiceName, Services, Settings, View,
 };
 
 mod arrivals;
@@ -79,6 +79,25 @@ impl<'a> Holding<'a> {
     /// The names of the Services.
     pub(crate) fn names(&self) -> Few<ServiceName> {
         self.services.iter().map(|service| service.name.clone()).collect()
+    }
+
+    /// Whether no conflict probe has cleared the address. All holders must say so, or one could stop the others' routes.
+    pub(crate) fn is_tentative(&self) -> bool {
+        self.services().all(|service| service.tentative.contains(&self.address))
+    }
+
+    /// The labels by which the advertisements select one of the Services.
+    ///
+    /// A holder that other advertisements select since an edit would reveal its partners, until the operator has given it
+    /// another address. It therefore counts with the labels of a partner that has not been edited, if there is one.
+    pub(crate) fn labels_of(&self, service: &'a Service, configuration: &Configuration) -> &'a Labels {
+        let is_edited = |holder: &Service| {
+            holder.accepted_selection.is_some_and(|accepted| accepted != configuration.selection(&holder.labels))
+        };
+        if self.services.len() < 2 || !is_edited(service) {
+            return &service.labels;
+        }
+        &self.services().find(|partner| !is_edited(partner)).unwrap_or(service).labels
     }
 
     /// Whether the API server's Service alone holds the address. Only the operator's configuration can name that Service.

@@ -380,6 +380,10 @@ impl Speaker {
             if let announcer::Output::Report(report) = &output {
                 self.known.elected =
                     Some(Elected { view: Arc::clone(&report.view), announcements: report.announcements.clone() });
+                if self.routing.probes != report.route_probes {
+                    self.routing.probes = report.route_probes.clone();
+                    self.agenda.request(Stage::Routes, now);
+                }
             }
 
             if matches!(output, announcer::Output::ObservationNeeded) {

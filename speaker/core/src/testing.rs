@@ -271,6 +271,7 @@ impl Segment {
                 Output::Yielded { .. }
                 | Output::TakenBack { .. }
                 | Output::Taken { .. }
+                | Output::Unused { .. }
                 | Output::InUse { .. }
                 | Output::Heard { .. }
                 | Output::HandedOver { .. }
@@ -348,6 +349,8 @@ impl Service {
             held_since: 0,
             ranks: Box::default(),
             in_use: false,
+            tentative: Box::default(),
+            accepted_selection: None,
             always_announce: false,
             has_source_ranges: false,
             skips_relay: false,

@@ -40,7 +40,7 @@ pub use node_address::{NodeAddress, NodeAddresses, NodeRole};
 pub use probing::{Port, Probing};
 pub use resolved::{
     AddressRange, AddressRangeError, BgpAdvertisement, ConfiguredPeer, InterfaceSelector, Labels, Operator, OwnPods,
-    PatternError, Pool, PoolName, Requirement, Selector, any_matches,
+    PatternError, Pool, PoolName, Requirement, Selection, Selector, any_matches,
 };
 pub use services::Services;
 pub use speakers::{Established, Failures, SAME_OUTAGE, Sessions, SpeakerEndpoint, Speakers};
@@ -131,6 +131,12 @@ pub struct Configuration {
 }
 
 impl Configuration {
+    /// The advertisements that select a Service with these labels.
+    pub(crate) fn selection(&self, labels: &Labels) -> Selection {
+        let layer2 = self.l2_advertisements.iter().map(|it| &it.service_selectors[..]);
+        Selection::of(layer2.chain(self.bgp_advertisements.iter().map(|it| &it.service_selectors[..])), labels)
+    }
+
     /// Whether the speakers must run the membership protocol.
     #[must_use]
     pub fn needs_membership(&self) -> bool {
@@ -236,6 +242,10 @@ pub struct Service {
     pub ranks: Box<[(IpAddr, u32)]>,
     /// Whether its status reports that a foreign host uses one of its addresses.
     pub in_use: bool,
+    /// Its addresses that no conflict probe has cleared yet, according to the operator.
+    pub tentative: Box<[IpAddr]>,
+    /// The selection under which the operator has let it share an address. Its labels may have changed since.
+    pub accepted_selection: Option<Selection>,
     /// Whether it is announced even without endpoints: it asks for that, or a proxy on every node serves it.
     pub always_announce: bool,
     /// Whether `spec.loadBalancerSourceRanges` limits its clients.

@@ -20,8 +20,8 @@ use pauses::Throttle;
 use serde::{Deserialize, Serialize};
 use speaker_core::view::Established;
 use speaker_core::view::{
-    Backends, EndpointConditions, Endpoints, Labels, Node, NodeName, Probing, Service, ServiceName, Services,
-    TrafficPolicy,
+    Backends, EndpointConditions, Endpoints, Labels, Node, NodeName, Probing, Selection, Service, ServiceName,
+    Services, TrafficPolicy,
 };
 use tokio::sync::watch;
 use tokio::task;
@@ -97,6 +97,10 @@ struct SavedService {
     unready_nodes: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     in_use: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    tentative: Vec<IpAddr>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    accepted_selection: Option<Selection>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     always_announce: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -323,6 +327,8 @@ fn saved_service(service: &Service, class: &str, label_keys: &[String]) -> Saved
         unready: !endpoints.is_empty() && !endpoints.any_usable(),
         unready_nodes: endpoints.unready_nodes().iter().map(ToString::to_string).collect(),
         in_use: service.in_use,
+        tentative: service.tentative.to_vec(),
+        accepted_selection: service.accepted_selection,
         always_announce: service.needs_no_endpoints(),
         has_source_ranges: service.has_source_ranges,
         skips_relay: service.skips_relay,
@@ -421,6 +427,8 @@ fn restored_service(saved: SavedService) -> Service {
         held_since: saved.held_since.unwrap_or_default(),
         ranks: saved.ranks.into(),
         in_use: saved.in_use,
+        tentative: saved.tentative.into(),
+        accepted_selection: saved.accepted_selection,
         always_announce: saved.always_announce,
         has_source_ranges: saved.has_source_ranges,
         skips_relay: saved.skips_relay,

@@ -135,7 +135,9 @@ impl Announcer {
         decision.api_server_warnings = source.api_server.warnings(observe::is_control_plane(snapshot, &decision.node));
         if let Some(host) = source.host {
             decision.suspect_settings = Some(host.suspects_of(&report.record.interfaces));
-            decision.findings = Some(self.check_host(host, links, &report.elected));
+            // With BGP alone, a link is in the plan only to probe, and the checks concern answers.
+            let has_layer2 = !report.view.configuration.l2_advertisements.is_empty();
+            decision.findings = Some(self.check_host(host, if has_layer2 { links } else { &[] }, &report.elected));
         }
         // An equal decision replaces the old one too, because that may be the last holder of a table's old version.
         self.outputs.decisions.send_if_modified(|last| std::mem::replace(last, Arc::new(decision)) != *last);

@@ -1,7 +1,12 @@
 //! The BGP part of the Speaker's status.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use crds::announcement::AnnouncementReason;
 use crds::speaker::{BGPStatus, Protocol, SpeakerStatus};
 use speaker_core::bgp::routes::Reason;
+use speaker_core::layer2::announcer::ConflictProbe;
 
 use super::groups::Groups;
 use super::{is_listed, reasons, warnings};
@@ -28,6 +33,7 @@ pub(super) fn add(status: &mut SpeakerStatus, report: Option<&Report>, rank: Ran
         status.bgp = Some(BGPStatus { announcing_count, sessions: report.sessions.clone() });
     }
     status.warnings.extend(report.warnings.iter().cloned());
+    let conflicts = conflicts(report);
     let mut groups = Groups::default();
     for decision in report.addresses.values() {
         match decision.peers {
@@ -37,7 +43,8 @@ pub(super) fn add(status: &mut SpeakerStatus, report: Option<&Report>, rank: Ran
             Err(reason) if !is_listed(reasons::of_route(reason), rank) => {}
             Err(reason) => {
                 let reason = reasons::of_route(reason);
-                let message = report.explanations.get(&decision.address).map_or(reason.message(), String::as_str);
+                let message = conflicts.get(&decision.address).or(report.explanations.get(&decision.address));
+                let message = message.map_or(reason.message(), String::as_str);
                 groups.withheld(decision.address, reason.as_str(), message);
             }
         }
@@ -45,9 +52,19 @@ pub(super) fn add(status: &mut SpeakerStatus, report: Option<&Report>, rank: Ran
     status.address_groups.extend(groups.finish(Protocol::Bgp));
 }
 
+/// The message for each address that a foreign host has answered this node's probe for.
+fn conflicts(report: &Report) -> BTreeMap<IpAddr, String> {
+    let mut messages = BTreeMap::new();
+    for decision in report.addresses.values() {
+        if let Err(Reason::Tentative(Some(ConflictProbe::AnsweredBy(host)))) = decision.peers {
+            messages.insert(decision.address, reasons::with_host(host, AnnouncementReason::AddressInUse.message()));
+        }
+    }
+    messages
+}
+
 #[cfg(test)]
 mod tests {
-    use crds::announcement::AnnouncementReason;
     use crds::speaker::{SessionState, SessionStatus, Warning};
     use serde_json::json;
     use speaker_core::bgp::routes::Decision;

@@ -2,8 +2,10 @@
 
 use crds::announcement::AnnouncementReason;
 use crds::speaker::UnservedService;
+use speaker_core::Mac;
 use speaker_core::bgp::routes::Reason;
 use speaker_core::eligibility::Withheld;
+use speaker_core::layer2::announcer::ConflictProbe;
 use speaker_core::layer2::election::{Cause, Unserved};
 
 pub(crate) const fn of_withheld(reason: Withheld) -> AnnouncementReason {
@@ -14,6 +16,7 @@ pub(crate) const fn of_withheld(reason: Withheld) -> AnnouncementReason {
         Withheld::NoAdvertisement => AnnouncementReason::NoAdvertisement,
         Withheld::NoCommonNode => AnnouncementReason::NoCommonNode,
         Withheld::AllNodesExcluded => AnnouncementReason::AllNodesExcluded,
+        Withheld::PodsOffSubnet => AnnouncementReason::PodsOffSubnet,
         Withheld::NodeAddress => AnnouncementReason::NodeAddress,
         Withheld::AddressOfOtherNode => AnnouncementReason::AddressOfOtherNode,
         Withheld::NodeUnknown => AnnouncementReason::NodeUnknown,
@@ -38,9 +41,17 @@ pub(super) const fn of_route(reason: Reason) -> AnnouncementReason {
     match reason {
         Reason::Shared(reason) => of_withheld(reason),
         Reason::NoPeer => AnnouncementReason::NoPeer,
+        Reason::Tentative(None) => AnnouncementReason::Tentative,
+        Reason::Tentative(Some(ConflictProbe::Passed)) => AnnouncementReason::ProbePassed,
+        Reason::Tentative(Some(ConflictProbe::AnsweredBy(_))) => AnnouncementReason::AddressInUse,
         Reason::NoSession => AnnouncementReason::NoSession,
         Reason::FamilyNotSent => AnnouncementReason::FamilyNotSent,
     }
+}
+
+/// The message for an address that a foreign host has answered for. The operator reads the MAC address at its start.
+pub(super) fn with_host(host: Mac, message: &str) -> String {
+    format!("{host}: {message}")
 }
 
 /// Operators read every entry as "not announced", so unready pods give none.

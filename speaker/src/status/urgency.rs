@@ -9,7 +9,7 @@ use crds::SpeakerStatus;
 use crds::announcement::AnnouncementReason;
 use crds::reachability::{ProbeResult, ReachableReason};
 use crds::speaker::WithheldCount;
-use speaker_core::bgp::routes::LEADING_NODES;
+use speaker_core::bgp::routes::{LEADING_NODES, Reason};
 use speaker_core::eligibility::Withheld;
 
 use crate::bgp::advertiser::Report;
@@ -36,8 +36,8 @@ pub(super) enum Urgency {
     Routine,
 }
 
-/// A digest of the addresses that the operator first learns about from this node: those that it announces or has
-/// probed in layer 2, and those for which it is a leading node in BGP.
+/// A digest of the addresses that the operator first learns about from this node: those that it announces in
+/// layer 2 or has probed for, and those for which it is a leading node in BGP.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct OwnAddresses(u64);
 
@@ -53,6 +53,11 @@ impl OwnAddresses {
         decision.foreign_hosts.hash(&mut hasher);
         let routed = report.into_iter().flat_map(Report::announced);
         routed.filter(|route| route.is_leading).for_each(|route| route.address.hash(&mut hasher));
+        for route in report.into_iter().flat_map(|report| report.addresses.values()) {
+            if let Err(Reason::Tentative(Some(probe))) = route.peers {
+                (route.address, probe).hash(&mut hasher);
+            }
+        }
         Self(hasher.finish())
     }
 }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use crds::announcement::AnnouncementReason;
 use crds::condition::PreflightReason;
 use crds::speaker::{SpeakerStatus, Warning};
+use crds::status::LIST_CAP;
 use speaker_core::fitness::Cause;
 use speaker_core::layer2::election::Outcome;
 
@@ -20,6 +21,7 @@ pub(super) fn of_layer2(decision: &Decision, present: &SpeakerStatus) -> Vec<War
         None => kept(present, &Vec::from_iter(PreflightReason::ALL.iter().copied().filter_map(of_preflight))).collect(),
     };
     warnings.extend(off_subnet(decision).chain(of_carrier(decision)).chain(of_standby(decision)));
+    warnings.extend(unlisted_conflicts(decision));
     warnings.extend_from_slice(&decision.api_server_warnings);
     let (own, note) = (&decision.announcements.own, AnnouncementReason::NodeAddress);
     warnings.extend((!own.is_empty()).then(|| Warning::new(note, note.meaning()).for_addresses(&own.to_vec())));
@@ -40,6 +42,14 @@ pub(super) fn of_fitness(unfit: Option<Cause>, status: &SpeakerStatus) -> Option
         (false, true) => return None,
     };
     Some(Warning::new(super::reasons::of_withheld(fault.reason()), message))
+}
+
+/// The claims to addresses that the list `announcing` has no room for, and so no `claimedBy` names.
+fn unlisted_conflicts(decision: &Decision) -> Option<Warning> {
+    let unlisted = decision.announcements.announced().skip(LIST_CAP);
+    let claimed = Vec::from_iter(unlisted.filter(|address| decision.foreign_hosts.contains_key(address)));
+    let reason = AnnouncementReason::AddressConflict;
+    (!claimed.is_empty()).then(|| Warning::new(reason, reason.meaning()).for_addresses(&claimed))
 }
 
 fn of_carrier(decision: &Decision) -> impl Iterator<Item = Warning> {

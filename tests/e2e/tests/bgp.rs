@@ -8,6 +8,7 @@ mod bfd;
 mod busy;
 mod changes;
 pub(crate) mod cluster;
+mod conflicts;
 mod examples;
 mod failures;
 mod history;
@@ -32,6 +33,7 @@ pub(crate) const SUITE: Suite = Suite {
         ("bfd", bfd::TESTS),
         ("passwords", passwords::TESTS),
         ("readiness", readiness::TESTS),
+        ("conflicts", conflicts::TESTS),
         ("rollout", rollout::TESTS),
         ("changes", changes::TESTS),
         ("failures", failures::TESTS),

@@ -5,7 +5,8 @@
 //! - On a node without a named interface, patterns limit the interfaces that the next rule considers. Exactly one of
 //!   them answers, and it needs no default route.
 //! - Otherwise, if the node has the address on-link, only on-link interfaces answer. If it has not, the interface with
-//!   the default route answers, off subnet. A single-address subnet is not a segment, so nothing is on-link there.
+//!   the default route answers, off subnet, unless [another node has it on-link](super::Obstacle::OffSubnet). A
+//!   single-address subnet is not a segment, so nothing is on-link there.
 //! - An interface without carrier does not answer. If the address is on-link there, the node does not fall back to
 //!   another segment, because the clients are not there.
 //! - Only one interface per subnet answers, or a client would see two MAC addresses. It is the one with the default
@@ -42,7 +43,7 @@ impl Interface<'_> {
         self.networks().any(|subnet| subnet.contains(&address))
     }
 
-    fn shares_subnet(&self, other: &Self) -> bool {
+    pub(super) fn shares_subnet(&self, other: &Self) -> bool {
         self.subnets.iter().any(|ours| other.subnets.iter().any(|theirs| ours.trunc() == theirs.trunc()))
     }
 }

@@ -15,6 +15,7 @@ use self::settings::Settings;
 use super::input::facts::{ServiceFacts, StatusFacts, Turn};
 use super::input::request;
 use super::registry::Registry;
+use super::registry::audience::Audiences;
 use super::registry::blocked::{Blocker, configured, possible_subnet_addresses, reported};
 use super::registry::ledger::{Ledger, MACHINES};
 use super::registry::overwrites::Overwrites;
@@ -22,6 +23,7 @@ use super::registry::pool_index::PoolIndex;
 use super::status::announced::{Announcements, ForeignHost};
 use super::{Allocation, Holdings, ServiceKey};
 use crds::condition::WaitingReason;
+use crds::tentative::Tentative;
 use crds::{Configuration, SpeakerStatus};
 use k8s_openapi::jiff::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,13 +58,18 @@ impl Allocator {
     /// `onDeletion: Clear`.
     pub fn configure(&mut self, configuration: &Configuration) {
         self.settings.configure(configuration);
-        let addresses = &mut self.registry.addresses;
-        addresses.changes += 1;
-        if configuration.number == 0 {
-            addresses.pool_index = None;
-        } else {
-            addresses.lay_out(PoolIndex::read(&configuration.content), &self.registry.records);
-        }
+        self.evictions.around_configuration(
+            &mut self.registry,
+            |Registry { addresses, audiences, records, .. }| {
+                addresses.changes += 1;
+                *audiences = Audiences::read(&configuration.content);
+                if configuration.number == 0 {
+                    addresses.pool_index = None;
+                } else {
+                    addresses.lay_out(PoolIndex::read(&configuration.content), records);
+                }
+            },
+        );
         let settings = configured(&configuration.content);
         self.unblock(|source| matches!(source, Blocker::Setting(_)) && !settings.contains_key(source));
         settings.into_iter().for_each(|(source, addresses)| self.block(source, addresses));
@@ -143,6 +150,12 @@ impl Allocator {
         self.registry.review_trials(reports, changed);
     }
 
+    /// The tentative addresses of a Service, which its condition must store.
+    #[must_use]
+    pub fn tentative(&self, key: &ServiceKey) -> Vec<Tentative> {
+        self.held(key).filter_map(|address| self.registry.trials.stored(address)).collect()
+    }
+
     /// The foreign host because of which `address` is being replaced.
     #[must_use]
     pub fn replaced_for(&self, address: IpAddr) -> Option<&ForeignHost> {
@@ -195,7 +208,12 @@ impl Allocator {
         let named = request::named_addresses(&facts);
         self.registry.named.replace(&record.named, &named);
         record.named = named;
-        record.facts = facts;
+        let former_labels = mem::replace(&mut record.facts, facts).labels;
+        let has_new_labels = !assigned.is_empty() && former_labels != record.facts.labels;
+        let selection = |labels| self.registry.audiences.selection(labels);
+        let has_new_selection = has_new_labels && selection(&former_labels) != selection(&record.facts.labels);
+        // The holdings have the labels, for the guard.
+        self.registry.addresses.changes += u64::from(has_new_labels);
         let is_first = !mem::replace(&mut record.is_observed, true) || is_another;
         self.registry.schedule.observe(is_first.then(|| turn.clone()), has_status || !record.holds_nothing());
         if has_new_terms {
@@ -205,6 +223,9 @@ impl Allocator {
             for address in &external {
                 self.registry.addresses.offer_if_pooled(*address, &mut self.registry.schedule);
             }
+        }
+        if has_new_selection {
+            self.evictions.handle_new_selection(&mut self.registry, &key);
         }
         if has_new_ports && (has_status || has_external || !assigned.is_empty()) {
             self.evictions.handle_new_ports(&mut self.registry, &key);

@@ -4,6 +4,7 @@
 //! that wait for an address, partners that name each other in their conditions, and holders above a quota.
 
 use self::addresses::Addresses;
+use self::audience::Audiences;
 use self::blocked::Blocker;
 use self::ledger::FOREIGN_HOSTS;
 use self::named::Named;
@@ -17,6 +18,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 mod addresses;
+pub(crate) mod audience;
 pub mod blocked;
 mod intervals;
 pub mod ledger;
@@ -41,6 +43,7 @@ pub(super) struct Registry {
     pub(super) records: Records,
     pub(super) named: Named,
     pub(super) sharing: Sharing,
+    pub(super) audiences: Audiences,
     pub(super) addresses: Addresses,
     pub(super) trials: Trials,
     pub(super) schedule: Schedule,
@@ -134,7 +137,7 @@ impl Registry {
         if holders.is_empty() {
             self.addresses.holders.remove(&address);
             // An address that a foreign host uses is retained for that host, so that it is allocated last.
-            let host = self.trials.end(address);
+            let host = self.trials.forget(address);
             let host = host.map(|host| ServiceKey::new(FOREIGN_HOSTS, host.mac().unwrap_or("unknown")));
             self.addresses.retain_for(address, host.as_ref().unwrap_or(key), &mut self.schedule);
         } else if is_named(at, holders.len()) {
@@ -175,19 +178,27 @@ impl Registry {
         self.block(Blocker::Status(key.clone()), foreign);
     }
 
-    /// What is wrong with an address that a Service holds and that a node has or had.
+    /// The name of the pool that has or had an address.
+    pub(super) fn pool_of(&self, address: IpAddr) -> Option<&str> {
+        Some(&self.addresses.pool_index.as_ref()?.locate(address).pool()?.name)
+    }
+
+    /// What is wrong with an address that a Service holds: a node has or had it, or a partner reveals the Service.
     pub(super) fn risks(&self, holder: &Record, address: IpAddr) -> Vec<Risk> {
-        let pool_index = self.addresses.pool_index.as_ref();
-        pool_index.map(|it| node_address::risks(it, &self.addresses.blocked, holder, address)).unwrap_or_default()
+        let Some(pool_index) = &self.addresses.pool_index else { return Vec::new() };
+        let mut risks = node_address::risks(pool_index, &self.addresses.blocked, holder, address);
+        risks.extend(self.exposure(&holder.facts.key, address));
+        risks
     }
 
     /// Checks whether two Services may share `address`.
     pub(super) fn may_share(&self, key: &ServiceKey, other: &ServiceKey, address: IpAddr) -> Result<(), Clash> {
         let ports = |key| self.records.get(key).map(|record| &record.facts.ports);
-        match self.addresses.node_address(address).and_then(|_| ports(key).zip(ports(other))) {
-            Some((own, others)) => own.intersection(others).next().map_or(Ok(()), |port| Err(Clash::Port(*port))),
-            None => self.sharing.may_share(key, other),
+        if let Some((own, others)) = self.addresses.node_address(address).and_then(|_| ports(key).zip(ports(other))) {
+            return own.intersection(others).next().map_or(Ok(()), |port| Err(Clash::Port(*port)));
         }
+        self.sharing.may_share(key, other)?;
+        if self.differ_in_audience(key, other, address) { Err(Clash::Audience) } else { Ok(()) }
     }
 
     /// All of `holders` that a Service may not share `address` with.

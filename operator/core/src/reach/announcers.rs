@@ -257,6 +257,7 @@ impl<'r> Announcers<'r> {
                 Err(Obstacle::NoInterface) if speaker.interfaces.is_none() => {
                     outlets.push(outlet(Via::UnknownInterface))
                 }
+                Err(Obstacle::OffSubnet) if speaker.has_only_names => outlets.push(outlet(Via::UnknownInterface)),
                 Ok(it) if it.is_fallback && speaker.has_only_names => outlets.push(outlet(Via::UnknownInterface)),
                 Ok(it) if !it.is_fallback || needs_fallback => {
                     outlets.extend(it.interfaces.iter().copied().map(Via::Interface).map(outlet));

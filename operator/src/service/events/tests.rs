@@ -15,7 +15,7 @@ fn events(
     announced: Option<&AnnouncedCondition>,
     before: &ObservedStatus,
 ) -> Vec<(EventType, String, String)> {
-    let change = DesiredStatus::of(allocation, announced, before).change(before, Timestamp::UNIX_EPOCH).unwrap();
+    let change = DesiredStatus::of(allocation, &[], announced, before).change(before, Timestamp::UNIX_EPOCH).unwrap();
     let all = for_change(allocation, &change, before, None);
     all.into_iter().map(|event| (event.severity, event.reason, event.message)).collect()
 }
@@ -54,7 +54,7 @@ fn a_refusal_is_a_warning_with_the_reason_of_the_condition_also_when_the_old_add
 
 #[test]
 fn a_new_announcing_node_and_a_withheld_address_emit_events() {
-    let first = DesiredStatus::of(&keep("192.0.2.1"), None, &ObservedStatus::default());
+    let first = DesiredStatus::of(&keep("192.0.2.1"), &[], None, &ObservedStatus::default());
     let change =
         first.change(&ObservedStatus { exact: true, ..ObservedStatus::default() }, Timestamp::UNIX_EPOCH).unwrap();
     let before = ObservedStatus {
@@ -76,7 +76,8 @@ fn a_new_announcing_node_and_a_withheld_address_emit_events() {
     let bad = condition(false, "NoEndpoints", "192.0.2.1 is withheld");
     let expected = |severity| [one(severity, "NoEndpoints", &bad.message)];
     assert_eq!(events(&keep("192.0.2.1"), Some(&bad), &before), expected(EventType::Normal));
-    let change = DesiredStatus::of(&keep("192.0.2.1"), Some(&good), &before).change(&before, Timestamp::UNIX_EPOCH);
+    let change =
+        DesiredStatus::of(&keep("192.0.2.1"), &[], Some(&good), &before).change(&before, Timestamp::UNIX_EPOCH);
     let served = ObservedStatus { announced: change.unwrap().set.pop(), ..before.clone() };
     assert_eq!(events(&keep("192.0.2.1"), Some(&bad), &served), expected(EventType::Warning));
     let in_use = condition(false, "AddressInUse", "x");
@@ -98,8 +99,9 @@ fn a_conflict_and_a_lost_announcement_warn_but_a_resolved_conflict_does_not() {
         (condition("Announced", "from node b"), condition("AddressConflict", "from node b; x claims it"));
     let mut observed = ObservedStatus { addresses: vec![ip("192.0.2.1")], exact: true, ..ObservedStatus::default() };
     let mut emit = |desired: &AnnouncedCondition| {
-        let change =
-            DesiredStatus::of(&allocation, Some(desired), &observed).change(&observed, Timestamp::UNIX_EPOCH).unwrap();
+        let change = DesiredStatus::of(&allocation, &[], Some(desired), &observed)
+            .change(&observed, Timestamp::UNIX_EPOCH)
+            .unwrap();
         let events = for_change(&allocation, &change, &observed, None);
         for condition in change.set {
             let allocated = condition.type_ == ConditionType::ServiceAllocated.as_str();
@@ -120,7 +122,7 @@ fn a_conflict_and_a_lost_announcement_warn_but_a_resolved_conflict_does_not() {
 fn a_yield_event_names_the_new_holder() {
     let before = ObservedStatus { exact: true, ..ObservedStatus::default() };
     let allocation = keep("192.0.2.2");
-    let change = DesiredStatus::of(&allocation, None, &before).change(&before, Timestamp::UNIX_EPOCH).unwrap();
+    let change = DesiredStatus::of(&allocation, &[], None, &before).change(&before, Timestamp::UNIX_EPOCH).unwrap();
     let to = ServiceKey::new("web", "older");
     let older = Yielded { address: ip("192.0.2.1"), to, why: "that one is older".to_owned() };
     let all = for_change(&allocation, &change, &before, Some(&older));
@@ -140,7 +142,7 @@ fn an_announcement_warning_is_not_a_refusal() {
 fn every_delayed_refusal_still_applies_until_the_service_gets_what_it_requests() {
     let observe = |allocation: &Allocation| {
         let empty = ObservedStatus::default();
-        let change = DesiredStatus::of(allocation, None, &empty).change(&empty, Timestamp::UNIX_EPOCH).unwrap();
+        let change = DesiredStatus::of(allocation, &[], None, &empty).change(&empty, Timestamp::UNIX_EPOCH).unwrap();
         ObservedStatus { allocated: change.set.first().cloned(), ..empty }
     };
     for reason in WaitingReason::ALL {

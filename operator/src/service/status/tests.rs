@@ -26,7 +26,7 @@ fn change(
     announced: Option<&AnnouncedCondition>,
     observed: &ObservedStatus,
 ) -> Option<Change> {
-    DesiredStatus::of(allocation, announced, observed).change(observed, time(100))
+    DesiredStatus::of(allocation, &[], announced, observed).change(observed, time(100))
 }
 
 /// Returns the status after a change.
@@ -84,7 +84,7 @@ fn a_new_message_keeps_the_transition_time() {
     let mut observed = after(&change(&keep("192.0.2.1"), None, &empty()).unwrap(), &empty());
     let condition = observed.allocated.as_mut().unwrap();
     condition.message = "other words".to_owned();
-    let changed = DesiredStatus::of(&keep("192.0.2.1"), None, &observed).change(&observed, time(999)).unwrap();
+    let changed = DesiredStatus::of(&keep("192.0.2.1"), &[], None, &observed).change(&observed, time(999)).unwrap();
     assert_eq!(changed.set[0].last_transition_time.0, time(100));
 }
 
@@ -133,7 +133,10 @@ fn a_foreign_status_gets_a_reason_and_keeps_its_addresses() {
     let observed = ObservedStatus { addresses: vec![ip("203.0.113.1")], exact: false, ..ObservedStatus::default() };
     let change = change(&waiting(Kept::Untouched), None, &observed).unwrap();
     assert_eq!((change.addresses, change.set.len(), change.removed.len()), (None, 1, 0));
-    assert_eq!(super::DesiredStatus::of(&Allocation::LeaveAlone, None, &observed).change(&observed, time(0)), None);
+    assert_eq!(
+        super::DesiredStatus::of(&Allocation::LeaveAlone, &[], None, &observed).change(&observed, time(0)),
+        None
+    );
 }
 
 #[test]
@@ -149,7 +152,7 @@ fn an_address_that_another_wrote_without_a_mode_gets_ours_once() {
 #[test]
 fn condition_allocated_has_the_time_at_which_the_addresses_were_replaced() {
     let observed = after(&change(&keep("192.0.2.1"), None, &empty()).unwrap(), &empty());
-    let moved = DesiredStatus::of(&keep("192.0.2.2"), None, &observed).change(&observed, time(200)).unwrap();
+    let moved = DesiredStatus::of(&keep("192.0.2.2"), &[], None, &observed).change(&observed, time(200)).unwrap();
     assert_eq!(after(&moved, &observed).allocated.unwrap().last_transition_time.0, time(200));
 }
 
@@ -158,7 +161,7 @@ fn condition_allocated_keeps_its_time_when_the_service_gains_a_second_address() 
     let observed = after(&change(&keep("192.0.2.1"), None, &empty()).unwrap(), &empty());
     let Allocation::Keep(mut grant) = keep("192.0.2.1") else { panic!("not kept") };
     grant.held.push(Held { address: ip("2001:db8::1"), pool: Some("a".into()) });
-    let grown = DesiredStatus::of(&Allocation::Keep(grant), None, &observed).change(&observed, time(200)).unwrap();
+    let grown = DesiredStatus::of(&Allocation::Keep(grant), &[], None, &observed).change(&observed, time(200)).unwrap();
     let status = after(&grown, &observed);
     assert_eq!((status.addresses.len(), status.allocated.unwrap().last_transition_time.0), (2, time(100)));
 }

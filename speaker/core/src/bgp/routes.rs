@@ -3,6 +3,7 @@
 //! Every eligible node announces; there is no election. A node that is [unfit](crate::fitness), or has only
 //! new or terminating endpoints of a `Local` Service stays back, unless its route is the last one that works.
 //! Membership changes only the MED and the ranks of other nodes, so a lost heartbeat cannot withdraw a route.
+//! A new address in the nodes' subnets gets no route until the operator has seen its conflict probe pass.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,7 @@ use super::table::RouteTable;
 use crate::cluster::Cluster;
 use crate::eligibility::{Holding, Needs, Prospect, Withheld};
 use crate::incremental::{SharedMap, Tracker};
+use crate::layer2::announcer::{ConflictProbe, ConflictProbes};
 pub use crate::nodes::lives::StaleSessions;
 use crate::view::{Configuration, Few, MedCounter, ServiceName, View, any_matches};
 
@@ -44,6 +46,8 @@ pub struct Input<'a> {
     pub phase: Phase,
     /// See [`crate::fitness::Assessment::is_starting`].
     pub is_starting: bool,
+    /// The results of this node's conflict probes.
+    pub probes: &'a ConflictProbes,
     /// Sets the MED if `fastFailover.routes` is on.
     pub med_counter: MedCounter,
 }
@@ -84,6 +88,8 @@ pub enum Reason {
     Shared(Withheld),
     /// No peer of this node gets the advertisement and carries the address's family.
     NoPeer,
+    /// The routes wait for a conflict probe. A node that has sent it knows its result.
+    Tentative(Option<ConflictProbe>),
     /// No session that would carry the route is established.
     NoSession,
     /// Such sessions are established, but none of them can send the address's family.
@@ -94,6 +100,7 @@ pub enum Reason {
 #[derive(Debug, Default)]
 pub struct Selection {
     tracker: Tracker<Context>,
+    probes: ConflictProbes,
     decisions: Decisions,
     announced: SharedMap<IpAddr, Route>,
     /// The distinct paths so far, so that addresses of different passes share their lists.
@@ -116,10 +123,10 @@ struct Context {
 impl Selection {
     /// Evaluates the addresses that have changed since the last call, and returns all routes.
     pub fn routes<'a>(&mut self, input: &Input<'a>) -> Routes<'a> {
-        let Input { view, is_api_server_failing, stale, phase, is_starting, med_counter } = *input;
+        let Input { view, is_api_server_failing, stale, phase, is_starting, probes, med_counter } = *input;
         let Configuration { bgp_advertisements: advertisements, peers, settings, .. } = &*view.configuration;
         let context = Context { is_api_server_failing, stale: stale.clone(), phase, is_starting, med_counter };
-        let changes = self.tracker.changes(view, context);
+        let changes = self.tracker.changes(view, context).and(self.probes.follow(probes));
         let is_current = |(configuration, counter): &(_, _)| {
             Arc::ptr_eq(configuration, &view.configuration) && *counter == med_counter
         };
@@ -191,7 +198,7 @@ impl OwnPath {
             _ if paths.bgp.advertisements.is_empty() => withheld(Withheld::NoEndpoints),
             None => withheld(Withheld::NodeUnknown),
             Some(Err(Obstacle::NotSelected)) => withheld(Withheld::NodeNotSelected),
-            Some(Err(Obstacle::NoPeer | Obstacle::NoInterface)) => Err(Reason::NoPeer),
+            Some(Err(Obstacle::NoPeer | Obstacle::NoInterface | Obstacle::OffSubnet)) => Err(Reason::NoPeer),
             Some(Err(Obstacle::Excluded)) if paths.bgp.iter().next().is_none() => withheld(Withheld::AllNodesExcluded),
             Some(Err(Obstacle::Excluded)) => withheld(Withheld::NodeExcluded),
             Some(Ok(routers)) => Ok(Self {
@@ -205,10 +212,12 @@ impl OwnPath {
 fn decide(input: &Input<'_>, others: &Others<'_, '_>, own: &Result<OwnPath, Reason>, has_layer2: bool) -> Decision {
     let holding = others.holding;
     let is_node_address = input.view.node_addresses.contains_key(&holding.address);
-    let mut has_other_node = !is_node_address && others.any_is_eligible();
+    let awaits_probe = others.cluster.awaits_probe(holding);
+    let mut has_other_node = !is_node_address && !awaits_probe && others.any_is_eligible();
     let cause = step_back(input, holding);
     let peers = match own {
         _ if is_node_address => Err(Reason::Shared(Withheld::AddressInUse)),
+        _ if awaits_probe => Err(Reason::Tentative(input.probes.get(&holding.address).copied())),
         Err(reason) => Err(*reason),
         Ok(_) if !holding.is_served_on(&input.view.node) => Err(Reason::Shared(Withheld::NoLocalEndpoints)),
         Ok(_) if others.can_replace(cause, input) => {

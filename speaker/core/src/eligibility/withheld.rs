@@ -20,6 +20,8 @@ pub enum Withheld {
     NoCommonNode,
     /// Every node that could announce it has the label `node.kubernetes.io/exclude-from-external-load-balancers`.
     AllNodesExcluded,
+    /// Its `Local` Services have live endpoints only on nodes that lack its subnet, which other nodes have.
+    PodsOffSubnet,
     /// It is this node's own address and its pool allows that. The kernel answers for it, so it works.
     NodeAddress,
     /// It is another node's own address and its pool allows that. Only that node can tell whether it works.

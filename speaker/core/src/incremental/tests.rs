@@ -57,6 +57,11 @@ fn service(name: &ServiceName, allocation: u32, dice: &mut Dice) -> Service {
         endpoints: endpoints(dice),
         allocation,
         in_use: dice.rarely() && dice.rarely(),
+        tentative: if allocation.is_multiple_of(3) {
+            ADDRESSES.map(|it| it.parse().unwrap()).into()
+        } else {
+            Box::default()
+        },
         has_source_ranges: dice.rarely(),
         skips_relay: dice.rarely(),
         probing: Probing { ports: [Port::Tcp(dice.pick(&[80, 443]))].into(), ..Probing::default() },
@@ -210,7 +215,9 @@ impl Speaker {
     fn follow(&mut self, world: &World, Report { view, announcements: layer2, .. }: &Report) -> [String; 5] {
         let (Derived { routes, rules, relay, planner }, &World { phase, now, .. }) = (&mut self.derived, world);
         let (stale, interfaces, med_counter) = (&StaleSessions::default(), &world.interfaces(0), MedCounter(0));
+        let probes = &SharedMap::default();
         let routes = routes.routes(&routes::Input {
+            probes,
             view,
             is_api_server_failing: false,
             stale,

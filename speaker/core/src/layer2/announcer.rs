@@ -4,7 +4,7 @@
 //!
 //! 1. The [election](super::election) picks an owner for each address, from [the table of nodes](crate::nodes).
 //! 2. [`Ownership`] decides which of this node's addresses need a probe first.
-//! 3. The plan assigns the addresses to interfaces.
+//! 3. The plan assigns the addresses to interfaces, together with the probes that routes wait for (`route_probes`).
 //!
 //! The announcer does not keep observations. When a timer or an event calls for a new election, it emits
 //! [`Output::ObservationNeeded`], so that the election always runs on the latest facts.
@@ -29,12 +29,15 @@ use crate::view::{InterfaceName, Link, MemberRecord, NodeName, SegmentId, View};
 
 mod links;
 mod plan;
+mod route_probes;
 mod takeover_cause;
 mod unused;
 
 use links::LostInterface;
 use plan::Assignment;
 pub use plan::{InterfacePlan, Plan, Takeover};
+use route_probes::RouteProbes;
+pub use route_probes::{ConflictProbe, ConflictProbes};
 pub use takeover_cause::TakeoverCause;
 use unused::UnusedAddresses;
 
@@ -92,6 +95,8 @@ pub struct Report {
     pub without_carrier: Vec<InterfaceName>,
     /// The foreign hosts that use or claim addresses of this node.
     pub foreign_hosts: BTreeMap<IpAddr, Mac>,
+    /// The results of the probes that routes wait for.
+    pub route_probes: ConflictProbes,
     /// How many addresses this node has gained since the last report, by cause.
     pub takeovers: BTreeMap<TakeoverCause, u64>,
     /// This node's record. A node that only catches up after its return does not show as drained.
@@ -114,6 +119,7 @@ pub struct Report {
 #[derive(Debug)]
 pub struct Announcer {
     ownership: Ownership,
+    route_probes: RouteProbes,
     unused: UnusedAddresses,
     lost_interface: LostInterface,
     phase: Phase,
@@ -159,6 +165,7 @@ impl Announcer {
     pub fn new(now: Instant) -> Self {
         Self {
             ownership: Ownership::default(),
+            route_probes: RouteProbes::default(),
             unused: UnusedAddresses::default(),
             lost_interface: LostInterface::default(),
             phase: Phase::Serving,
@@ -203,6 +210,7 @@ impl Announcer {
         let elected = &self.emitted.elected;
         self.ownership
             .handle_election(&Election { view, owners, addresses, elected, reported, owners_unverified }, now);
+        self.route_probes.handle_election(elected, addresses);
         // A preemption that has failed starts again in the next election.
         if owners.yielded.iter().any(|address| !elected.announces(*address)) {
             self.batch_ends = Some(now + EVENT_BATCH);
@@ -222,6 +230,7 @@ impl Announcer {
             unserved: emitted.unserved.clone(),
             without_carrier: member_table::without_carrier_on(record, segments),
             foreign_hosts: self.ownership.foreign_hosts(),
+            route_probes: self.route_probes.results.clone(),
             takeovers: takeover_cause::count(previous.as_ref(), &announcements, view),
             unreachable: nodes.unreachable.clone(),
             is_silent_everywhere: !silent_on.is_empty() && silent_on.len() >= segments.len(),
@@ -242,6 +251,12 @@ impl Announcer {
 
     /// Takes an event from the responder of an interface.
     pub fn handle_event(&mut self, interface: &InterfaceName, event: &responder::Output, now: Instant) {
+        if let Some(address) = self.route_probes.handle_event(&self.emitted.elected, event) {
+            self.ownership.revisit([address]);
+            self.batch_ends.get_or_insert(now + EVENT_BATCH);
+            return;
+        }
+
         let needs_election = match self.ownership.handle_event(event, now) {
             Change::None => false,
             // With preemption on, the current owner has no influence on the election.
@@ -322,9 +337,16 @@ impl Announcer {
         let members = Members::of(links.iter().map(|link| link.interface.mac).collect(), view, membership.snapshot());
         let (elected, hand_over) = (&self.emitted.elected, &mut self.emitted.hand_over);
         addresses.iter().for_each(|address| hand_over.include(*address, elected.hands_over(*address)));
-        let (usable, ownership) = (links::usable(links, &view.configuration), &self.ownership);
-        let assignment =
-            Assignment { links: usable, all_links: links, previous, elected, hand_over, ownership, silent_on };
+        let assignment = Assignment {
+            links: links::usable(links, &view.configuration, elected),
+            all_links: links,
+            previous,
+            elected,
+            hand_over,
+            ownership: &self.ownership,
+            route_probes: &self.route_probes,
+            silent_on,
+        };
         let plan = Plan {
             interfaces: assignment.interfaces(addresses, membership),
             // An unchanged value keeps its allocation, so that the responders can compare pointers.

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use resolved::paths::Paths;
+use resolved::paths::{Obstacle, Paths};
 
 use crate::cluster::Cluster;
 use crate::eligibility::{Holding, Needs, Withheld};
@@ -20,6 +20,7 @@ mod address;
 mod affinity;
 mod explain;
 mod node_address;
+mod probers;
 mod rendezvous;
 mod unserved;
 
@@ -50,6 +51,8 @@ pub struct Announcements {
     pub own: AddressSet,
     /// The addresses of other nodes that this node [monitors](super::ownership#monitoring), each with its interfaces.
     pub monitored: SharedMap<IpAddr, Arc<[InterfaceName]>>,
+    /// The addresses that this node probes for only because their routes wait, each with its interface.
+    pub probed: SharedMap<IpAddr, InterfaceName>,
 }
 
 /// The election's result for one address.
@@ -134,14 +137,18 @@ impl Announcements {
         for &address in addresses {
             let bound = election.cluster.pools.node_with(address, &view.node_addresses);
             let mut monitored_on = None;
-            let decision = match (election.cluster.holding(address), bound) {
+            let holding = election.cluster.holding(address);
+            let decision = match (&holding, bound) {
                 (None, _) => None,
-                (Some(holding), Some(bound)) => Some(node_address::decide(view, &holding, bound)),
-                (Some(holding), None) => election.run(&holding).map(|elected| {
+                (Some(holding), Some(bound)) => Some(node_address::decide(view, holding, bound)),
+                (Some(holding), None) => election.run(holding).map(|elected| {
                     monitored_on = elected.monitored_on;
                     AddressDecision { services: holding.names(), owner: elected.owner, outcome: elected.outcome }
                 }),
             };
+            let has_owner = decision.as_ref().is_some_and(|decision| decision.owner.is_some());
+            let without_owner = if has_owner { None } else { holding };
+            self.probed.set(address, without_owner.and_then(|it| probers::own_interface(&election.cluster, &it)));
             self.monitored.set(address, monitored_on);
             self.own.include(address, decision.is_some() && bound.is_some_and(|bound| bound.node == view.node));
             self.addresses.set(address, decision);
@@ -212,12 +219,28 @@ impl<'a> Election<'a> {
             let candidates = self.by_class.entry(paths.class);
             candidates.or_insert_with(|| Candidates::new(cluster, self.owners, paths, address)).elect(cluster, holding)
         };
-        let elected = elect(paths);
-        if elected.owner.is_none() && elect(cluster.paths_without_exclusion(address, pool, served)).owner.is_some() {
-            return Err(Withheld::AllNodesExcluded);
+        let elected = elect(Rc::clone(&paths));
+        if elected.owner.is_some() {
+            return Ok(elected);
         }
-        Ok(elected)
+
+        if elect(cluster.paths_without_exclusion(holding, pool, served)).owner.is_some() {
+            Err(Withheld::AllNodesExcluded)
+        } else if has_pods_only_off_subnet(cluster, holding, &paths) {
+            Err(Withheld::PodsOffSubnet)
+        } else {
+            Ok(elected)
+        }
     }
+}
+
+/// Whether the address has `Local` Services, and all live nodes with their pods lack its subnet.
+fn has_pods_only_off_subnet(cluster: &Cluster<'_>, holding: &Holding<'_>, paths: &Paths<'_>) -> bool {
+    let nodes = cluster.nodes.iter().zip(&paths.layer2.nodes);
+    let mut with_pods = nodes.filter(|(node, _)| node.is_alive() && holding.is_served_on(node.name)).peekable();
+    holding.local().next().is_some()
+        && with_pods.peek().is_some()
+        && with_pods.all(|(_, path)| matches!(path, Err(Obstacle::OffSubnet)))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 //!
 //! | this node probes first ([`Take::IfSilent`]) when | because |
 //! |---|---|
-//! | the address was just allocated, or its Service reports it in use | a foreign host may use it |
+//! | the address was just allocated, or its Service reports it as tentative or in use | a foreign host may use it |
 //! | preemption is off and no current owner is known | a member that answers keeps it |
 //! | preemption is off and this node had stopped answering | another member may have taken it since |
 //! | owners are unverified ([`Election::owners_unverified`]) | this speaker's view may be outdated, or a member may answer that is unreachable or waits for this node's service proxy |
@@ -207,16 +207,22 @@ impl Ownership {
         for &address in addresses {
             if !elected.announces(address) {
                 self.states.change(address, State::handle_not_elected);
+                // A foreign host may take a released address, so its last owner spares the next holder no probe.
+                if reported.addresses.contains_key(&address) && !elected.addresses.contains_key(&address) {
+                    self.states.change(address, |state| state.owner = Owner::Unknown);
+                }
                 continue;
             }
             let owner = owners.answering.get(&address);
-            let is_reported_in_use = view.services.holders(address).iter().any(|service| service.in_use);
+            let Some(holding) = view.services.holding(address) else { continue };
+            let is_reported_in_use = holding.services().any(|service| service.in_use);
+            let is_new = self.new_addresses.contains(address) || holding.is_tentative();
             // A member that answers has already probed. It would answer this node's probes too, and never yield.
             let is_preempted = may_preempt && self.states.get(address).is_some_and(|it| it.owner.member().is_some());
             let was_taken_by_monitoring = reported.monitored.contains_key(&address) && owner == Some(&view.node);
             let facts = Facts {
                 was_announced: reported.announces(address) || was_taken_by_monitoring,
-                may_be_in_use: is_reported_in_use || (self.new_addresses.contains(address) && !is_preempted),
+                may_be_in_use: is_reported_in_use || (is_new && !is_preempted),
                 owner_unknown: view.configuration.settings.addresses_stay && owner.is_none(),
                 owned_by_member: owner.is_some_and(|owner| *owner != view.node),
                 owners_unverified: owners_unverified || self.is_answered_without_pod(view, address),
@@ -338,7 +344,8 @@ fn subject(event: &Output) -> Option<IpAddr> {
         | Output::Heard { address, .. }
         | Output::Yielded { address, .. }
         | Output::HandedOver { address, .. } => Some(address),
-        Output::Send { .. }
+        Output::Unused { .. }
+        | Output::Send { .. }
         | Output::Join { .. }
         | Output::Leave { .. }
         | Output::LeaveComplete

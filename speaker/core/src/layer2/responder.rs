@@ -102,6 +102,9 @@ pub enum Take {
     /// Probe in the same way for an address that another node was elected for. If this node is elected later, the
     /// announcements that it has heard meanwhile do not delay [`Take::AtOnce`].
     IfAbandoned,
+    /// Probe in the same way, but only report [`Output::InUse`] or [`Output::Unused`]. The address is announced with BGP,
+    /// so the frames of other members do not concern it.
+    Never,
 }
 
 /// Answers for addresses on one interface. The crate documentation describes the `handle_*` and `poll_*` interface.
@@ -154,6 +157,13 @@ impl Responder {
     /// Replaces the desired state. Addresses that are already answered are unaffected, so the call is idempotent. A
     /// leaving node takes no new address.
     pub fn handle_wanted(&mut self, wanted: &Wanted, now: Instant) {
+        // A probe that takes nothing reports to another reader, so it neither continues an earlier phase nor begins a later one.
+        for address in wanted.answer.changed(&self.last_wanted) {
+            if (wanted.answer.get(address) == Some(&Take::Never)) != self.only_probes(*address) {
+                self.addresses.remove(*address);
+            }
+        }
+
         let (gone, new) = self.compare(wanted);
         self.last_wanted = wanted.answer.clone();
         self.gateways.clone_from(&wanted.gateways);
@@ -168,7 +178,7 @@ impl Responder {
                     self.outputs.push(Output::TakenBack { address });
                     (Phase::Answering(Schedule::default()), now)
                 }
-                Take::IfSilent | Take::IfAbandoned => {
+                Take::IfSilent | Take::IfAbandoned | Take::Never => {
                     (Phase::Probing(Probing::new()), self.probe_pacer.first_slot(now))
                 }
             };
@@ -277,7 +287,8 @@ impl Responder {
             }
             let take = answer.next_if(|(candidate, _)| *candidate == address).map(|(_, take)| take);
             match (&held.phase, take) {
-                (Phase::Answering(_), Some(_)) | (Phase::Probing(_), Some(Take::IfSilent | Take::IfAbandoned)) => {}
+                (Phase::Answering(_), Some(_))
+                | (Phase::Probing(_), Some(Take::IfSilent | Take::IfAbandoned | Take::Never)) => {}
                 (Phase::Probing(probing), Some(Take::AtOnce)) => match probing.origin() {
                     Origin::Yielded { .. } if self.last_wanted.get(&address) != Some(&Take::IfAbandoned) => {}
                     Origin::Yielded { .. } | Origin::New { .. } => new.push((address, Take::AtOnce)),
@@ -321,6 +332,10 @@ impl Responder {
         }
     }
 
+    fn only_probes(&self, address: IpAddr) -> bool {
+        self.last_wanted.get(&address) == Some(&Take::Never)
+    }
+
     fn select(&self, wanted: impl Fn(&Phase) -> bool) -> Vec<IpAddr> {
         self.addresses.iter().filter(|(_, held)| wanted(&held.phase)).map(|(address, _)| address).collect()
     }
@@ -328,6 +343,7 @@ impl Responder {
     /// Takes the step that is due for an address. Every branch sets a later deadline or removes the address.
     fn take_step(&mut self, address: IpAddr, now: Instant) {
         let salt = hash::mix(self.seed ^ hash::of_address(address));
+        let only_probes = self.only_probes(address);
         let Some(held) = self.addresses.get_mut(address) else { return };
         match &mut held.phase {
             Phase::Answering(schedule) => {
@@ -350,6 +366,11 @@ impl Responder {
                 Step::Probe(wait) => {
                     self.addresses.postpone(address, now + wait);
                     self.send_probe(address);
+                }
+                // The caller ends the probes. If it has missed this event, the next round repeats it.
+                Step::Take if only_probes => {
+                    self.addresses.enter(address, Phase::Probing(Probing::new()), now + probing::MAX_BACKOFF);
+                    self.outputs.push(Output::Unused { address });
                 }
                 Step::Take => {
                     let taken = match probing.origin() {
@@ -490,6 +511,7 @@ impl Responder {
     /// an old owner still replies to clients during a hand-over.
     fn handle_member_claim(&mut self, claim: Claim, reply: bool, now: Instant) {
         let Claim { address, mac, gratuitous } = claim;
+        let only_probes = self.only_probes(address);
         let Some(held) = self.addresses.get_mut(address) else { return };
         match &mut held.phase {
             Phase::Answering(schedule) if gratuitous => {
@@ -504,7 +526,7 @@ impl Responder {
                 self.outputs.push(Output::HandedOver { address, to: Some(mac) });
                 self.complete_leave();
             }
-            Phase::Probing(probing) if gratuitous || reply => {
+            Phase::Probing(probing) if (gratuitous || reply) && !only_probes => {
                 probing.handle_member(mac, gratuitous);
                 // Only a yield tells the announcer that an address with `Take::AtOnce` is not answered here.
                 if self.last_wanted.get(&address) == Some(&Take::AtOnce) && probing.record_yield() {
@@ -538,7 +560,7 @@ impl Responder {
     fn handle_request(&mut self, request: &Request, now: Instant) {
         let (address, sender) = (request.target(), request.sender());
         let is_member_probe = request.is_probe() && self.members.others.contains(&sender);
-        let (ours, outranked) = (self.mac, is_member_probe && sender < self.mac);
+        let (ours, outranked) = (self.mac, is_member_probe && sender < self.mac && !self.only_probes(address));
         let Some(held) = self.addresses.get_mut(address) else {
             self.outputs.push(Output::Dropped(DropReason::NotAnswered));
             return;

@@ -8,6 +8,7 @@ use super::knowledge::Knowledge;
 use crate::bgp::RouteTable;
 use crate::bgp::routes::{ConfiguredPeer, DRAIN_WAIT, Decisions, Drain, Input, Phase, Selection};
 use crate::freshness::Freshness;
+use crate::layer2::announcer::ConflictProbes;
 use crate::membership::MembershipSnapshot;
 use crate::nodes::Table;
 use crate::view::{Cause, MedCounter, MedState, NodeAddresses, Services, View};
@@ -30,6 +31,7 @@ pub struct PeerRoutes {
 pub(super) struct Routing {
     pub(super) med: MedState,
     pub(super) has_session: bool,
+    pub(super) probes: ConflictProbes,
     has_selected: bool,
     may_be_cut_off: bool,
     drain: Drain,
@@ -41,6 +43,7 @@ impl Default for Routing {
         Self {
             med: MedState::Learning(MedCounter::default()),
             has_session: false,
+            probes: ConflictProbes::default(),
             has_selected: false,
             may_be_cut_off: false,
             drain: Drain::default(),
@@ -85,6 +88,7 @@ impl Routing {
             is_api_server_failing: known.is_api_server_failing(),
             phase,
             is_starting: health.is_starting,
+            probes: &self.probes,
             med_counter: self.med.counter(),
         });
         Some(PeerRoutes {

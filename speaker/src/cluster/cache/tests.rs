@@ -24,6 +24,7 @@ fn a_snapshot_comes_back_as_it_was_written() {
         assert_eq!((&after.name, &after.addresses), (&before.name, &before.addresses));
         assert_eq!((after.traffic_policy, &after.endpoints), (before.traffic_policy, &before.endpoints));
         assert_eq!(after.in_use, before.in_use);
+        assert_eq!((&after.tentative, after.accepted_selection), (&before.tentative, before.accepted_selection));
         assert_eq!(after.labels.get("tier"), before.labels.get("tier"));
     }
 }
@@ -148,6 +149,8 @@ fn full() -> Snapshot {
         addresses: ["192.0.2.101".parse().unwrap(), "2001:db8::1".parse().unwrap()].into(),
         traffic_policy: TrafficPolicy::Local,
         in_use: true,
+        tentative: [[192, 0, 2, 1].into()].into(),
+        accepted_selection: Some(speaker_core::view::Selection(7)),
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,

@@ -10,20 +10,22 @@ use crds::condition::ConditionType;
 use crds::names::{annotation, label};
 use crds::range::decimal_cidr;
 use crds::reachability::ReachableReason;
-use crds::sharing::{FIRST_RANK, rank_in};
+use crds::sharing::{FIRST_RANK, rank_in, selection_in};
 use crds::speaker::{AddressFamily, BGPStatus, SessionState, SessionStatus};
 use crds::stack::DrainOn;
+use crds::tentative::Tentative;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use k8s_openapi::jiff::Timestamp;
 use speaker_core::bgp::Family;
 use speaker_core::view::Established;
 use speaker_core::view::{
-    EndpointConditions, Endpoints, Few, Labels, Node, NodeName, PodSlice, Port, PortName, Probing, TrafficPolicy,
+    EndpointConditions, Endpoints, Few, Labels, Node, NodeName, PodSlice, Port, PortName, Probing, Selection,
+    TrafficPolicy,
 };
 
 use super::record;
 use crate::cluster::object::{
-    Endpoint, NodeCondition, NodeObject, ServiceObject, ServicePort, SliceObject, SpeakerObject,
+    Endpoint, NodeCondition, NodeObject, ServiceCondition, ServiceObject, ServicePort, SliceObject, SpeakerObject,
 };
 use crate::cluster::snapshot::{DrainSignals, Identity, NodeFacts, PublishedSpeaker, SpeakerEndpoint};
 
@@ -48,6 +50,8 @@ pub(crate) struct ServiceFacts {
     pub(crate) ranks: Box<[(IpAddr, u32)]>,
     /// Its condition reports that a foreign host uses one of its addresses.
     pub(crate) in_use: bool,
+    pub(crate) tentative: Box<[IpAddr]>,
+    pub(crate) accepted_selection: Option<Selection>,
     /// It is announced even without endpoints.
     pub(crate) always_announce: bool,
     pub(crate) has_source_ranges: bool,
@@ -79,14 +83,17 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
     let exemption = Exemption::of(metadata, spec.session_affinity.as_deref(), spec.traffic_distribution.as_deref());
     let is_local = spec.external_traffic_policy.as_deref() == Some("Local");
     let ports = spec.ports.iter().flatten().filter(|_| exemption.is_none());
+    let allocation = allocated(object).map_or("", |condition| &condition.message);
     (!addresses.is_empty()).then(|| ServiceFacts {
         labels: asked_for.map(|(key, value)| (key.as_str(), value.as_str())).collect(),
-        ranks: if is_local { ranks(object, &addresses) } else { Box::default() },
+        ranks: if is_local { ranks(allocation, &addresses) } else { Box::default() },
         addresses,
         traffic_policy: if is_local { TrafficPolicy::Local } else { TrafficPolicy::Cluster },
         class: object.spec.load_balancer_class.clone(),
         held_since: held_since(object).unwrap_or(u32::MAX),
         in_use: announced.is_some_and(|condition| condition.reason == AnnouncementReason::AddressInUse.as_str()),
+        tentative: Tentative::all_in(allocation).map(|tentative| tentative.address).collect(),
+        accepted_selection: selection_in(allocation),
         always_announce: is_ciliums || annotated(annotation::ALWAYS_ANNOUNCE).is_some_and(|value| value == "true"),
         has_source_ranges: object.spec.load_balancer_source_ranges.as_ref().is_some_and(|ranges| !ranges.is_empty()),
         skips_relay: annotated(annotation::KEEP_CONNECTIONS).is_some_and(|it| annotation::opts_out(it)),
@@ -99,20 +106,19 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
     })
 }
 
-/// The ranks that the condition `Allocated` states.
-fn ranks(object: &ServiceObject, addresses: &[IpAddr]) -> Box<[(IpAddr, u32)]> {
-    let mut conditions = object.status.conditions.iter();
-    let allocated = conditions.find(|condition| condition.type_ == ConditionType::ServiceAllocated.as_str());
-    let message = allocated.map_or("", |condition| &condition.message);
+fn allocated(object: &ServiceObject) -> Option<&ServiceCondition> {
+    object.status.conditions.iter().find(|condition| condition.type_ == ConditionType::ServiceAllocated.as_str())
+}
+
+/// The ranks in the message of the condition `Allocated`.
+fn ranks(message: &str, addresses: &[IpAddr]) -> Box<[(IpAddr, u32)]> {
     let ranks = addresses.iter().map(|address| (*address, rank_in(message, *address)));
     ranks.filter(|(_, rank)| *rank > FIRST_RANK).collect()
 }
 
 /// The time of the condition `Allocated`, which the operator renews when it replaces all addresses of a Service.
 fn held_since(object: &ServiceObject) -> Option<u32> {
-    let mut conditions = object.status.conditions.iter();
-    let allocated = conditions.find(|condition| condition.type_ == ConditionType::ServiceAllocated.as_str())?;
-    let time: Timestamp = allocated.last_transition_time.as_deref()?.parse().ok()?;
+    let time: Timestamp = allocated(object)?.last_transition_time.as_deref()?.parse().ok()?;
     time.as_second().try_into().ok()
 }
 

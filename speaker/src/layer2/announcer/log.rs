@@ -43,6 +43,9 @@ impl EventLog {
             Output::Yielded { address, to } => (address, Some(to), "yielded the address: another node announced it"),
             Output::TakenBack { address } => (address, None, "took the address back: no other node answers for it"),
             Output::Taken { address } => (address, None, "took the address: no host replied to our probes"),
+            Output::Unused { address } => {
+                (address, None, "the address may get its routes: no host replied to our probes")
+            }
             Output::HandedOver { address, to } => (address, to, "handed the address over"),
             Output::InUse { address, mac } => {
                 tracing::warn!(%interface, %address, %mac, "address conflict: a foreign host replied to our probe; not announcing");

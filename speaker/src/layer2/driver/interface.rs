@@ -278,6 +278,7 @@ impl Interface {
                 | Output::Yielded { .. }
                 | Output::TakenBack { .. }
                 | Output::Taken { .. }
+                | Output::Unused { .. }
                 | Output::InUse { .. }
                 | Output::Conflict { .. }
                 | Output::HandedOver { .. }

@@ -13,13 +13,16 @@ use e2e::network::netns::Netns;
 use e2e::observers::recorder::Recorder;
 use e2e::observers::recorder::frame::Claim;
 use e2e::observers::recorder::solicitor::Solicitor;
+use e2e::platform::service::ANNOUNCED;
 use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE, Platform, spec, workload};
 use e2e::wait::until;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("long::speaker_follows_an_interface_that_is_added_changed_and_removed @shared", interface_lifecycle)];
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("long::speaker_follows_an_interface_that_is_added_changed_and_removed @shared", interface_lifecycle),
+    ("node_without_the_subnet_does_not_answer_for_its_local_pod @shared", pod_off_the_subnet),
+];
 
 /// Ten times the promised second, because the machine may be busy.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -55,6 +58,34 @@ fn interface_lifecycle(lab: &Lab) -> Result<()> {
     })?;
     ensure!(back == far.0, "{} answered off the subnet, and now {back} does", far.0);
     Ok(())
+}
+
+fn pod_off_the_subnet(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    let node = lab.node("a")?.netns()?;
+    node.run("ip", &["link", "add", "lan1", "up", "type", "veth", "peer", "name", "lan2"])?;
+    node.run("ip", &["link", "set", "lan2", "up"])?;
+    node.run("ip", &["address", "add", &format!("{SEGMENT}.1/24"), "dev", "lan1"])?;
+    let outcome = stays_silent_with_pod_on_c(&platform);
+    node.run("ip", &["link", "delete", "lan1"])?;
+    outcome
+}
+
+fn stays_silent_with_pod_on_c(platform: &Platform<'_>) -> Result<()> {
+    let address = format!("{SEGMENT}.10");
+    let pool = json!({"name": "behind", "addresses": [address], "autoAssign": false});
+    platform.replace_spec_and_wait(&json!({"pools": [spec::usual_pool(), pool]}))?;
+    let (mut pods, mut service) = (workload::deployment("iface", "web", 1), workload::service("iface", "web"));
+    pods["spec"]["template"]["spec"]["nodeName"] = json!("c");
+    service["metadata"]["annotations"] = json!({"lbstack.dev/address-pool": "behind"});
+    service["spec"]["externalTrafficPolicy"] = json!("Local");
+    platform.lab.apply(&workload::manifest(&[workload::namespace("iface"), pods, service]))?;
+
+    let (status, message) = platform.wait_reason(("iface", "web"), ANNOUNCED, "PodsOffSubnet")?;
+    ensure!(status == "False" && message.contains(&format!("{SEGMENT}.0/24")), "{status}: {message}");
+    let answers = platform.lab.client().responders(address.parse()?)?;
+    ensure!(answers.is_empty(), "{answers:?} answer on the wrong network");
+    platform.wait_condition(("Degraded", "True", "TrafficAtRisk"), DEFAULT_TIMEOUT).map(drop)
 }
 
 fn follow(platform: &Platform<'_>, behind: &Netns, address: &str) -> Result<()> {

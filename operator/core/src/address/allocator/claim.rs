@@ -17,7 +17,7 @@ use crate::address::registry::pool_index::{Place, PoolIndex};
 use crate::address::registry::records::Record;
 use crate::address::status::allocation::{Retiring, assigned, granted_pool, granted_terms, granted_until};
 use crate::address::{Blocker, Family, Held, ServiceKey, Yielded};
-use crds::sharing::rank_in;
+use crds::sharing::{rank_in, split_terms};
 use crds::stack::OnRemoval;
 use k8s_openapi::jiff::Timestamp;
 use std::collections::BTreeMap;
@@ -157,7 +157,7 @@ fn adopt(registry: &mut Registry, key: &ServiceKey, claimed: Claimed) {
             Some(rank) => record.set_rank(address, rank),
             None => registry.rank_last(key, address, false),
         }
-        registry.end_trial(address);
+        registry.resume_trial(key, address);
         registry.assign(key, address);
     }
 }
@@ -175,8 +175,9 @@ fn older_holder(registry: &Registry, key: &ServiceKey, address: IpAddr) -> Optio
 fn has_other_terms(registry: &Registry, key: &ServiceKey) -> bool {
     let Some(record) = registry.records.get(key).filter(|record| record.holds_nothing()) else { return false };
     let message = record.facts.status.allocated_message.as_deref();
-    let terms = message.and_then(granted_terms);
-    terms.is_some() && terms != registry.sharing.digest(key).as_deref()
+    let Some((digest, selection)) = message.and_then(granted_terms).map(split_terms) else { return false };
+    Some(digest) != registry.sharing.digest(key).as_deref()
+        || selection.is_some_and(|stored| stored != registry.audiences.selection(&record.facts.labels))
 }
 
 /// The result of one Service's claim.

@@ -65,6 +65,32 @@ impl Evictions {
         of_nodes.into_iter().for_each(|address| registry.addresses.offer(address, &mut registry.schedule));
     }
 
+    /// Takes a holder that other advertisements select now, which may give it another audience than its partners have.
+    pub(super) fn handle_new_selection(&mut self, registry: &mut Registry, key: &ServiceKey) {
+        let Some(record) = registry.records.get(key) else { return };
+        let assigned: Vec<IpAddr> = record.assigned().collect();
+        self.note(record.facts.turn());
+        registry.reindex_shared(key);
+        assigned.into_iter().for_each(|address| registry.decide_for_holders(address));
+    }
+
+    /// Runs `configure`, and counts the holders of shared addresses as edited whose audience it changes.
+    pub(super) fn around_configuration(&mut self, registry: &mut Registry, configure: impl FnOnce(&mut Registry)) {
+        let mut before = Vec::new();
+        for (address, holders) in registry.addresses.holders.iter().filter(|(_, holders)| holders.len() > 1) {
+            before.extend(holders.iter().map(|key| (key.clone(), *address, registry.audience(key, *address))));
+        }
+
+        configure(registry);
+        for (key, address, audience) in before {
+            if let Some(record) = registry.records.get(&key)
+                && registry.audience(&key, address) != audience
+            {
+                self.note(record.facts.turn());
+            }
+        }
+    }
+
     /// Removes an edited Service from the addresses that it may no longer share, or else the partners that it outranks.
     /// Returns those partners.
     ///

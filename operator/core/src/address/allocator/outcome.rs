@@ -340,7 +340,7 @@ impl Decider<'_> {
         // While an eviction is pending, the status keeps the previous digest of the sharing terms.
         let terms = match self.evictions.is_pending(&record.facts) {
             true => record.facts.status.allocated_message.as_deref().and_then(granted_terms).map(str::to_owned),
-            false => self.registry.sharing.digest(key),
+            false => self.registry.terms(record),
         };
         let mut grant = remarks::grant(self.registry, self.settings, record, held);
         grant.notes.terms = terms;

@@ -3,6 +3,7 @@
 use crate::address::registry::Registry;
 use crate::address::registry::blocked::Blocker;
 use crate::address::registry::ledger::UNKNOWN_POOL;
+use crate::address::registry::pool::Pool;
 use crate::address::registry::pool_index::Place;
 use crate::address::status::allocation::assigned;
 use crate::address::status::warnings::Warning;
@@ -21,7 +22,8 @@ pub(super) fn holdings(registry: &Registry) -> Holdings {
     for (address, holders) in &addresses.holders {
         holders.iter().filter_map(|key| registry.records.get(key)).for_each(|it| holdings.describe(&it.facts));
         let place = pool_index.locate(*address);
-        if place.pool().is_some_and(|pool| pool.allows_node_addresses || !pool.draining_node_addresses.is_empty()) {
+        let may_be_of_node = |pool: &Pool| pool.allows_node_addresses || !pool.draining_node_addresses.is_empty();
+        if holders.len() > 1 || place.pool().is_some_and(may_be_of_node) {
             holdings.warnings.extend(warnings(registry, *address, holders));
         }
         match place.pool().and_then(|pool| holdings.pools.get_mut(&pool.name)) {

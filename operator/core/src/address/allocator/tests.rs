@@ -1,6 +1,7 @@
 //! Tests the allocator against a simulated API server, which writes decisions to statuses and feeds those back.
 
 mod annotations;
+mod audience;
 mod dual_stack;
 mod eviction;
 mod exchange;

@@ -56,6 +56,12 @@ pub(crate) enum Clash {
     /// Both have this port.
     #[error("both have port {0}")]
     Port(ServicePort),
+    /// See [`super::audience`].
+    #[error(
+        "sharing it would announce one of them where the advertisements' serviceSelectors hide it, so both need labels \
+         that the same advertisements select"
+    )]
+    Audience,
 }
 
 /// The sharing terms of all Services, and the addresses that can be joined.

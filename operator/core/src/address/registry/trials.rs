@@ -1,15 +1,20 @@
-//! The addresses that lbstack has picked, and that no client can have used yet.
+//! The new addresses that no conflict probe has cleared, and the trials of those that lbstack has picked.
 //!
-//! Such an address is on trial: if a foreign host answers for it, its Services get another. The trial ends for good when
-//! a node announces the address, when it works without an announcement, or when a holder adopts, requests or reserves it.
+//! An address is tentative from its allocation until a node announces it, or has probed for it without a reply. It
+//! becomes tentative again if a foreign host answers for it while no node announces it. Speakers send no route to a
+//! tentative address in the nodes' subnets.
 //!
-//! Trials are not stored. A new leader cannot know whether an address was announced while no operator watched, so it
-//! replaces none that it finds in a status.
+//! A tentative address that lbstack has picked is also on trial: if a foreign host answers for it, its Services get
+//! another. The trial ends for good when clients may have used the address, or when a holder requests or reserves it.
+//!
+//! The holders' conditions store both facts ([`crds::tentative`]), so a new leader continues. The end of either causes a
+//! write only if routes wait for it. Otherwise it shares the write of the condition `Announced`.
 
 use super::Registry;
 use super::records::Record;
 use crate::address::status::announced::{Announcements, ForeignHost, Usage};
 use crate::address::{Held, ServiceKey};
+use crds::tentative::Tentative;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::net::IpAddr;
@@ -20,8 +25,10 @@ const MAX_REPLACEMENTS: u8 = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct Trials {
+    tentative: BTreeSet<IpAddr>,
+    /// The tentative addresses that are on trial.
     by_address: BTreeMap<IpAddr, Trial>,
-    /// The trials that began after the last review. A report about such an address may be older than its trial.
+    /// The addresses that became tentative after the last review. A report about one may be older than that.
     unreviewed: BTreeSet<IpAddr>,
 }
 
@@ -51,28 +58,57 @@ impl Trials {
         failed.filter_map(|old| Some(self.by_address.get(&old)?.replacements + 1)).max().unwrap_or(0)
     }
 
-    /// Ends the trial of `address`, and returns its foreign host.
-    pub(crate) fn end(&mut self, address: IpAddr) -> Option<ForeignHost> {
+    /// What the conditions of the holders store about `address`; `None` unless it is tentative.
+    pub(crate) fn stored(&self, address: IpAddr) -> Option<Tentative> {
+        let trial = self.by_address.get(&address).map(|trial| trial.replacements + 1);
+        self.tentative.contains(&address).then_some(Tentative { address, trial })
+    }
+
+    /// `replacements` is `None` if the address is not on trial.
+    fn begin(&mut self, address: IpAddr, replacements: Option<u8>) {
+        self.tentative.insert(address);
+        self.unreviewed.insert(address);
+        self.by_address.extend(replacements.map(|replacements| (address, Trial { replacements, foreign_host: None })));
+    }
+
+    /// Makes `address` an ordinary one, and returns the foreign host of its trial.
+    pub(crate) fn forget(&mut self, address: IpAddr) -> Option<ForeignHost> {
+        self.tentative.remove(&address);
         self.unreviewed.remove(&address);
         self.by_address.remove(&address)?.foreign_host
     }
 }
 
 impl Registry {
-    /// Puts an address on trial if lbstack picks it for a Service that is about to get it in place of those that are
-    /// `gone`. A Service that joins other holders shares their trial, if there is one.
+    /// Makes an address tentative that a Service is about to get in place of those that are `gone`, and puts it on trial
+    /// if lbstack has picked it. A Service that joins other holders shares their state.
     pub(crate) fn begin_trial(&mut self, key: &ServiceKey, address: IpAddr, gone: &[Held]) {
         let Some(record) = self.records.get(key) else { return };
-        let is_retained = self.addresses.ledger.of(key).any(|retained| retained == address);
-        if is_retained || self.is_chosen_by_user(record, address) || self.addresses.node_address(address).is_some() {
-            self.end_trial(address);
-            return;
+        if self.addresses.node_address(address).is_some() {
+            return self.clear(address);
         }
 
+        let is_retained = self.addresses.ledger.of(key).any(|retained| retained == address);
+        let is_picked = !is_retained && !self.is_chosen_by_user(record, address);
         if self.addresses.holders_of(address).is_empty() {
-            let trial = Trial { replacements: self.trials.replacements(address, gone), foreign_host: None };
-            self.trials.by_address.insert(address, trial);
-            self.trials.unreviewed.insert(address);
+            self.trials.begin(address, is_picked.then(|| self.trials.replacements(address, gone)));
+        } else if !is_picked {
+            self.end_trial(address);
+        }
+    }
+
+    /// Takes the state of an address from the condition of a Service that is about to claim it. The state lasts only if
+    /// all holders have it, because a write may have reached only some of them.
+    pub(crate) fn resume_trial(&mut self, key: &ServiceKey, address: IpAddr) {
+        let message = self.records.get(key).and_then(|record| record.facts.status.allocated_message.as_deref());
+        let stored = Tentative::all_in(message.unwrap_or_default()).find(|stored| stored.address == address);
+        match stored {
+            None => self.clear(address),
+            Some(Tentative { trial, .. }) if self.addresses.holders_of(address).is_empty() => {
+                self.trials.begin(address, trial.map(|number| number.saturating_sub(1).min(MAX_REPLACEMENTS)));
+            }
+            Some(Tentative { trial: None, .. }) => self.end_trial(address),
+            Some(Tentative { trial: Some(_), .. }) => {}
         }
     }
 
@@ -91,29 +127,44 @@ impl Registry {
             || pool.is_some_and(|pool| pool.reserved.contains_key(&address))
     }
 
-    pub(crate) fn end_trial(&mut self, address: IpAddr) {
-        if self.trials.end(address).is_some() {
+    /// Ends the trial of an address, which stays tentative.
+    fn end_trial(&mut self, address: IpAddr) {
+        if self.trials.by_address.remove(&address).is_some_and(|trial| trial.foreign_host.is_some()) {
             // The holders may be waiting for a replacement.
             self.decide_for_holders(address);
         }
     }
 
-    /// Compares the trials with the speakers' reports, which have `changed` for these addresses, or for all.
+    fn clear(&mut self, address: IpAddr) {
+        self.end_trial(address);
+        self.trials.forget(address);
+    }
+
+    /// Compares the tentative addresses with the speakers' reports, which have `changed` for these addresses, or for all.
     pub(crate) fn review_trials(&mut self, reports: &Announcements, changed: Option<&[RangeInclusive<IpAddr>]>) {
         let mut due = mem::take(&mut self.trials.unreviewed);
-        let all = &self.trials.by_address;
+        let all = &self.trials.tentative;
         match changed {
-            Some(ranges) => due.extend(ranges.iter().flat_map(|range| all.range(range.clone())).map(|(at, _)| *at)),
-            None => due.extend(all.keys()),
+            Some(ranges) => due.extend(ranges.iter().flat_map(|range| all.range(range.clone()))),
+            None => due.extend(all),
         }
+        due.extend(reports.in_use().flat_map(|range| self.addresses.holders.range(range)).map(|(address, _)| *address));
 
         for address in due {
             match reports.usage(address) {
                 Usage::Unknown => {}
                 Usage::OpenToClients => self.end_trial(address),
+                Usage::Routed => self.clear(address),
+                Usage::Probed => {
+                    if self.trials.tentative.contains(&address) && self.may_be_routed(address) {
+                        self.decide_for_holders(address);
+                    }
+                    self.clear(address);
+                }
                 Usage::Foreign(host) => {
-                    let Some(trial) = self.trials.by_address.get_mut(&address) else { continue };
-                    if trial.foreign_host.replace(host).is_none() {
+                    let is_tentative_again = self.trials.tentative.insert(address);
+                    let trial = self.trials.by_address.get_mut(&address);
+                    if trial.is_some_and(|trial| trial.foreign_host.replace(host).is_none()) || is_tentative_again {
                         self.decide_for_holders(address);
                     }
                 }
@@ -121,7 +172,11 @@ impl Registry {
         }
     }
 
-    fn decide_for_holders(&mut self, address: IpAddr) {
+    fn may_be_routed(&self, address: IpAddr) -> bool {
+        self.pool_of(address).is_some_and(|pool| self.audiences.has_router(pool))
+    }
+
+    pub(crate) fn decide_for_holders(&mut self, address: IpAddr) {
         let holders = self.addresses.holders_of(address).iter();
         self.schedule.add_all(holders.filter_map(|holder| Some(&self.records.get(holder)?.facts)));
     }

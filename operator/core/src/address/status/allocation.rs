@@ -4,14 +4,15 @@
 //! Messages contain no counts or changing times, so an unchanged decision causes no status write.
 //!
 //! The condition's message is also stored state. After a restart, the allocator reads back the pool of each address,
-//! the expiry of a renumbered Service's old address, the digest of the sharing terms, the rank on a shared address, and
-//! which node has or had an address. Every release must be able to read the format of earlier ones.
+//! the expiry of a renumbered Service's old address, the digest of the sharing terms, the rank on a shared address,
+//! which node has or had an address, and which addresses are tentative. Every release must be able to read the format of earlier ones.
 
 use crate::address::ServiceKey;
 use crate::address::input::request::Refusal;
 use crds::announcement::AnnouncementReason;
 use crds::condition::{AllocatedReason, WaitingReason};
-use crds::sharing::rank_sentence;
+use crds::sharing::{TERMS, rank_sentence};
+use crds::tentative::Tentative;
 use k8s_openapi::jiff::Timestamp;
 use std::fmt::Display;
 use std::net::IpAddr;
@@ -231,6 +232,16 @@ impl Allocation {
     }
 }
 
+impl AllocatedCondition {
+    /// Adds the sentences that store these addresses as tentative.
+    #[must_use]
+    pub fn with_tentative(mut self, addresses: &[Tentative]) -> Self {
+        let terms = self.message.split_off(self.message.rfind(TERMS).unwrap_or(self.message.len()));
+        self.message = with(self.message, addresses.iter().map(Tentative::to_string)) + &terms;
+        self
+    }
+}
+
 impl Grant {
     fn condition(&self) -> AllocatedCondition {
         let reason = match (self.retiring.is_empty(), self.draining) {
@@ -273,9 +284,6 @@ fn with(mut message: String, remarks: impl IntoIterator<Item = impl AsRef<str>>)
     }
     message
 }
-
-/// Precedes the digest of the sharing terms, at the end of a message. Stored format.
-const TERMS: &str = "; sharing terms ";
 
 fn with_notes(message: String, Notes { disagreements, ignored, risks, ranks, terms }: &Notes) -> String {
     let message = with(message, ranks.iter().map(|(address, rank)| rank_sentence(*address, *rank)));
@@ -326,7 +334,11 @@ pub fn granted_terms(message: &str) -> Option<&str> {
 /// A condition's message without the parts that only lbstack reads.
 #[must_use]
 pub fn for_people(message: &str) -> &str {
-    message.rsplit_once(TERMS).map_or(message, |(text, _)| text)
+    let mut text = message.rsplit_once(TERMS).map_or(message, |(text, _)| text);
+    while let Some((rest, _)) = text.rsplit_once("; ").filter(|(_, last)| Tentative::read(last).is_some()) {
+        text = rest;
+    }
+    text
 }
 
 /// The part of a condition's message that follows `address` in the list of held addresses.

@@ -2,7 +2,7 @@
 //!
 //! Only live speakers count, because a dead node's status is stale. A status lists every address: the first 200 of
 //! layer 2 one by one, and all others as ranges. An address is announced if any protocol announces it, unless layer 2
-//! should announce it and lbstack fails to. A Service may still get no traffic on an announced address, which its own
+//! should announce it and does not, as in a conflict. A Service may still get no traffic on an announced address, which its own
 //! condition then says. Messages are stable while nothing changes.
 
 use super::changes::differing;
@@ -59,6 +59,12 @@ struct Why {
     message: String,
 }
 
+impl Why {
+    fn is(&self, reason: AnnouncementReason) -> bool {
+        self.reason == reason.as_str()
+    }
+}
+
 /// What one protocol does with an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Outcome<'a> {
@@ -81,7 +87,11 @@ struct Outcomes<'a>(Vec<(Protocol, Outcome<'a>)>);
 pub(crate) enum Usage {
     /// No node has probed for it yet, for example because its Service has no endpoints.
     Unknown,
-    /// A node announces it, or clients are meant to reach it without an announcement.
+    /// A live node sends a route to it.
+    Routed,
+    /// A live node has probed for it without a reply, and may answer for it. No node sends a route.
+    Probed,
+    /// A node has announced it until its death, or clients are meant to reach it without an announcement.
     OpenToClients,
     /// Another host answers for it, and no node does.
     Foreign(ForeignHost),
@@ -198,27 +208,43 @@ impl Announcements {
         ports: &[ServicePort],
         evidence: &Evidence,
     ) -> Option<Reachability> {
-        let is_own = |why: &Why| why.reason == AnnouncementReason::NodeAddress.as_str();
+        let is_own = |why: &Why| why.is(AnnouncementReason::NodeAddress);
         self.probes.measure(addresses, ports, evidence, |node, address| {
             let mut groups = self.groups.iter().filter(|it| it.node == node && it.withheld.as_ref().is_none_or(is_own));
             groups.any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
         })
     }
 
-    /// Who uses an address. An announcement counts even if its speaker has died since.
+    /// Who uses an address.
     pub(crate) fn usage(&self, address: IpAddr) -> Usage {
+        if self.announcers(address, Protocol::Bgp).next().is_some() {
+            return Usage::Routed;
+        }
+
         let lists = |group: &&Group| warnings::overlaps(&group.ranges, &(address..=address));
-        let is_open = |why: &Why| NEEDS_NO_ANNOUNCEMENT.iter().any(|reason| reason.as_str() == why.reason);
+        let withheld = || self.groups.iter().filter(lists).filter_map(|group| group.withheld.as_ref());
+        let conflict = withheld().find(|why| why.is(AnnouncementReason::AddressInUse));
+        let has_passed = conflict.is_none() && withheld().any(|why| why.is(AnnouncementReason::ProbePassed));
+        if has_passed || self.announcers(address, Protocol::Layer2).next().is_some() {
+            return Usage::Probed;
+        }
+
+        let is_open = |why: &Why| NEEDS_NO_ANNOUNCEMENT.iter().any(|reason| why.is(*reason));
         let mut all = self.groups.iter().chain(&self.void).filter(lists);
         if all.any(|group| group.withheld.as_ref().is_none_or(is_open)) {
             return Usage::OpenToClients;
         }
-
-        let mut withheld = self.groups.iter().filter(lists).filter_map(|group| group.withheld.as_ref());
-        match withheld.find(|why| why.reason == AnnouncementReason::AddressInUse.as_str()) {
+        match conflict {
             Some(why) => Usage::Foreign(ForeignHost(cause(&why.reason, &why.message, Some(&why.reason)))),
             None => Usage::Unknown,
         }
+    }
+
+    /// The addresses that a live node withholds because another host uses them.
+    pub(crate) fn in_use(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
+        let is_conflict = |why: &Why| why.is(AnnouncementReason::AddressInUse);
+        let groups = self.groups.iter().filter(move |group| group.withheld.as_ref().is_some_and(is_conflict));
+        groups.flat_map(|group| group.ranges.iter().cloned())
     }
 
     /// Names the dead speakers whose last reports announce an address.
@@ -265,8 +291,10 @@ impl Announcements {
         let is_cluster_wide =
             |why: &&Why| AnnouncementReason::parse(&why.reason).is_some_and(|it| it.is_cluster_wide());
         let mut cluster_wide = groups().filter_map(|group| group.withheld.as_ref()).filter(is_cluster_wide);
+        // Only the nodes that probe know of a conflict, and all others merely wait for them.
+        let mut withheld = groups().filter_map(|group| group.withheld.as_ref());
         if protocol == Protocol::Bgp
-            && let Some(why) = cluster_wide.nth(1)
+            && let Some(why) = withheld.find(|why| why.is(AnnouncementReason::AddressInUse)).or(cluster_wide.nth(1))
         {
             return Some(Outcome::Withheld { reason: &why.reason, message: &why.message });
         }
@@ -274,12 +302,12 @@ impl Announcements {
         if !nodes.is_empty() {
             return Some(Outcome::By(nodes));
         }
-        let is_own = |why: &Why| why.reason == AnnouncementReason::NodeAddress.as_str();
+        let is_own = |why: &Why| why.is(AnnouncementReason::NodeAddress);
         if let Some(group) = groups().find(|group| group.withheld.as_ref().is_some_and(is_own)) {
             return Some(Outcome::OnNode(&group.node));
         }
         // Quote the first node, unless another node's reason is more informative.
-        let is_in = |reasons: &[AnnouncementReason], why: &Why| reasons.iter().any(|it| it.as_str() == why.reason);
+        let is_in = |reasons: &[AnnouncementReason], why: &Why| reasons.iter().any(|reason| why.is(*reason));
         let rank = |why: &&Why| (!is_in(&OF_SESSIONS, why), is_in(&OF_ONE_NODE, why));
         let why = groups().filter_map(|group| group.withheld.as_ref()).min_by_key(rank)?;
         Some(Outcome::Withheld { reason: &why.reason, message: &why.message })
@@ -339,7 +367,7 @@ impl Announcements {
     /// because it does not concern those holders.
     fn without_common_node(&self) -> Option<Warning> {
         let reason = AnnouncementReason::NoCommonNode;
-        let unserved = self.unserved.iter().filter(|(_, why)| why.reason == reason.as_str());
+        let unserved = self.unserved.iter().filter(|(_, why)| why.is(reason));
         let mut services = Vec::from_iter(unserved.map(|((service, _), _)| service.to_string()));
         services.dedup();
         if services.is_empty() {
@@ -364,11 +392,13 @@ impl<'a> Outcomes<'a> {
     /// The reason for which the address does not count as announced.
     fn failure(&self) -> Option<&'a str> {
         let is_announced = self.0.iter().any(|(_, outcome)| matches!(outcome, Outcome::By(_) | Outcome::OnNode(_)));
-        self.0.iter().find_map(|(protocol, outcome)| {
+        let failures = self.0.iter().filter_map(|(protocol, outcome)| {
             let Outcome::Withheld { reason, .. } = outcome else { return None };
-            (!is_announced || (*protocol == Protocol::Layer2 && Severity::of(reason) == Severity::Error))
-                .then_some(*reason)
-        })
+            let must_work = !is_announced || (*protocol == Protocol::Layer2 && Severity::of(reason) > Severity::Info);
+            must_work.then_some(*reason)
+        });
+        // A harmless reason of layer 2 must not hide a conflict that the probe for the routes has found.
+        failures.min_by_key(|reason| *reason != AnnouncementReason::AddressInUse.as_str())
     }
 
     fn is_handover(&self) -> bool {

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use crds::names::label::EXCLUDE_FROM_LOAD_BALANCERS;
 use crds::speaker::Protocol;
+use ipnet::IpNet;
 use resolved::paths::Obstacle;
 use resolved::{Family, Labels, Operator, Requirement, Selector, any_matches};
 
@@ -30,7 +31,11 @@ impl<'r> Announcers<'r> {
         let explain = |path| {
             let nodes = speakers.iter().enumerate().map(|(at, speaker)| (speaker, of_node(at)));
             let admitted = nodes.filter(|(it, obstacle)| selects(path, it) && *obstacle != Some(Obstacle::Excluded));
-            Some((path, unmatched_selector(path, speakers).or_else(|| unfit_nodes(path, &Vec::from_iter(admitted)))?))
+            let admitted = Vec::from_iter(admitted);
+            let text = unmatched_selector(path, speakers)
+                .or_else(|| missing_subnet(path, found.paths.subnet?, &admitted))
+                .or_else(|| unfit_nodes(path, &admitted))?;
+            Some((path, text))
         };
         let advertisements = found.advertisements.iter().filter(|it| *are_known && it.protocol() == protocol);
         advertisements.flat_map(|it| reach.paths(it, Family::of(address))).filter_map(explain).collect()
@@ -98,6 +103,11 @@ fn nearest_label(unmet: &Requirement, objects: &[&Labels]) -> Option<String> {
 /// Whether one text may be a typo of the other. It may have one wrong character in four, and at most two.
 fn is_similar(written: &str, present: &str) -> bool {
     strsim::osa_distance(&written.to_lowercase(), &present.to_lowercase()) <= (written.len() / 4).min(2)
+}
+
+fn missing_subnet(path: Path<'_, '_>, subnet: IpNet, admitted: &[(&Speaker<'_>, Option<Obstacle>)]) -> Option<String> {
+    let are_outside = !admitted.is_empty() && admitted.iter().all(|(_, it)| *it == Some(Obstacle::OffSubnet));
+    are_outside.then(|| format!("no node that {} selects has an interface in subnet {subnet}", path.advertisement))
 }
 
 /// `admitted` are the nodes that the path selects and that the exclude label leaves.

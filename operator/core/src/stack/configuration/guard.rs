@@ -10,6 +10,7 @@ use super::Evaluation;
 use super::approval::losses::{self, PoolChange, pool_changes};
 use super::approval::{self, History, Loss};
 use crate::address::Holdings;
+use crate::address::registry::audience::Audiences;
 use crate::reach::compare::keeps_speakers;
 use crate::reach::{Node, Reach};
 use crate::stack::children::daemonset;
@@ -148,7 +149,11 @@ pub fn may_hold(active: &Content, wanted: &Content, placements: [SpeakerPlacemen
         !before.has_default_advertisement(&change.pool.name)
             && change.successors.iter().any(|pool| after.has_default_advertisement(&pool.name))
     };
+    let audiences = Audiences::read(wanted);
+    let may_separate_holders =
+        wanted.pools.iter().any(|pool| audiences.is_selective(&pool.name)) && audiences != Audiences::read(active);
     losses::between(active, wanted).iter().any(takes_paths)
+        || may_separate_holders
         || pool_changes(active, wanted).iter().any(gets_implicit)
         || !keeps_speakers(&placements[0], &placements[1])
 }

@@ -236,3 +236,27 @@ async fn replacement_of_a_new_address_names_the_foreign_host() {
         "replaced 192.0.2.0 before announcing it, because the host 02:00:00:00:00:07 answers for it; exclude it from its pool"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_continues_a_trial_whose_end_costs_no_write_and_no_event() {
+    let mut world = World::start(Fence::held_for_tests());
+    world.create("shop", "");
+    world.sync();
+    world.run().await;
+
+    let mut world = world.restart();
+    world.sync();
+    world.speak("a", &[]);
+    world.report("a", json!({"withheld": [{"address": "192.0.2.0", "reason": "AddressInUse"}]}));
+    world.run().await;
+    assert_eq!(world.addresses("shop"), ["192.0.2.1"]);
+
+    let (writes, events) = (world.writes().len(), world.events("shop").len());
+    world.speak("a", &["192.0.2.1"]);
+    for _ in 0..10 {
+        world.run().await;
+    }
+    assert_eq!(world.writes().len(), writes + 1);
+    assert_eq!(world.events("shop")[events..], ["Announcing"]);
+    assert_eq!(world.view("shop").observed_status().allocated.unwrap().message, "192.0.2.1 from pool a");
+}

@@ -14,6 +14,7 @@ use crate::view::{
 
 mod api_server;
 mod med;
+mod tentative;
 
 const HOST: &str = "192.0.2.1/32";
 
@@ -33,6 +34,7 @@ struct World {
     now: std::time::Instant,
     phase: Phase,
     is_starting: bool,
+    probes: ConflictProbes,
     med_counter: MedCounter,
 }
 
@@ -69,6 +71,7 @@ impl World {
             now: epoch(),
             phase: Phase::Serving,
             is_starting: false,
+            probes: ConflictProbes::default(),
             med_counter: MedCounter(0),
         }
     }
@@ -114,6 +117,7 @@ impl World {
             is_api_server_failing,
             phase: self.phase,
             is_starting: self.is_starting,
+            probes: &self.probes,
             med_counter: self.med_counter,
         });
         (

@@ -8,16 +8,16 @@ use crate::eligibility::Withheld;
 use crate::layer2::election::Announcements;
 use crate::view::{Configuration, InterfaceName, Link, View};
 
-/// The links that get a responder. Without a layer-2 advertisement there are none, so no packet socket is opened.
-pub(super) fn usable<'a>(links: &'a [Link], configuration: &Configuration) -> Vec<&'a Link> {
-    if configuration.l2_advertisements.is_empty() {
-        return Vec::new();
-    }
-    links.iter().filter(|link| link.is_admitted(configuration)).collect()
+/// The links that get a responder. Without a layer-2 advertisement, a link has one only while routes wait for its probes,
+/// so no packet socket stays open.
+pub(super) fn usable<'a>(links: &'a [Link], configuration: &Configuration, elected: &Announcements) -> Vec<&'a Link> {
+    let has_layer2 = !configuration.l2_advertisements.is_empty();
+    let probes = |link: &Link| elected.probed.values().any(|interface| *interface == link.interface.name);
+    links.iter().filter(|link| link.is_admitted(configuration) && (has_layer2 || probes(link))).collect()
 }
 
 /// Finds [`super::Report::lost_interface_for`]. Only a change of this node or of the configuration counts as a loss:
-/// while the nodes on an address's subnet are down, the default route of every other node stands in for them.
+/// a node's default route stands in for an address's subnet only until another node reports that subnet.
 #[derive(Debug, Default)]
 pub(super) struct LostInterface {
     /// The configuration's number, and each interface's name, subnets and default route.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::route_probes::RouteProbes;
 use crate::incremental::AddressSet;
 use crate::layer2::election::Announcements;
 use crate::layer2::ownership::Ownership;
@@ -59,6 +60,7 @@ pub(super) struct Assignment<'a> {
     pub(super) elected: &'a Announcements,
     pub(super) hand_over: &'a AddressSet,
     pub(super) ownership: &'a Ownership,
+    pub(super) route_probes: &'a RouteProbes,
     pub(super) silent_on: &'a BTreeSet<SegmentId>,
 }
 
@@ -97,6 +99,8 @@ impl Assignment<'_> {
             let is_moving = || !self.previous.has(name, address) && siblings.iter().any(loses);
             let take = if elected.contains(name) {
                 Some(self.ownership.take(address, is_moving))
+            } else if self.route_probes.is_due(self.elected, address, name) {
+                Some(Take::Never)
             } else {
                 self.elected.monitors(address, name).then_some(Take::IfAbandoned)
             };
@@ -110,7 +114,7 @@ impl Assignment<'_> {
 impl InterfacePlan {
     /// How the interface takes an address that this node was elected for.
     fn take(&self, address: IpAddr) -> Option<Take> {
-        self.wanted.answer.get(&address).copied().filter(|take| *take != Take::IfAbandoned)
+        self.wanted.answer.get(&address).copied().filter(|take| matches!(take, Take::AtOnce | Take::IfSilent))
     }
 }
 

@@ -293,7 +293,7 @@ impl<'a, 'c> Ballot<'a, 'c> {
             Err(Obstacle::NotSelected) => Withheld::NodeNotSelected,
             Err(Obstacle::Excluded) => Withheld::NodeExcluded,
             _ if !self.holding.is_served_on(node.name) => self.holding.why_not_served_on(node.name),
-            Err(Obstacle::NoInterface | Obstacle::NoPeer) => Withheld::NoInterface,
+            Err(Obstacle::NoInterface | Obstacle::OffSubnet | Obstacle::NoPeer) => Withheld::NoInterface,
             Ok(own) if own.is_fallback && best.is_some_and(|it| !it.path.is_fallback) => Withheld::NoInterface,
             Ok(_) => match (self.candidates.get(node.name), best) {
                 (Some(own), Some(best)) => self.why_behind(self.precedence(own), best),

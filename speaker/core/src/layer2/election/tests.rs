@@ -12,11 +12,13 @@ mod cluster;
 mod interfaces;
 mod node_address;
 mod non_preemption;
+mod probers;
 mod properties;
 mod releases;
 mod returning;
 mod rolling;
 mod shared;
+mod subnet;
 
 use cluster::{ADDRESS, Facts, hostname, ip, pool, service};
 

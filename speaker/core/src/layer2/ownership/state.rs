@@ -184,6 +184,7 @@ impl State {
                 claimant.is_none()
             }
             Output::HandedOver { .. }
+            | Output::Unused { .. }
             | Output::Send { .. }
             | Output::Join { .. }
             | Output::Leave { .. }
@@ -297,6 +298,7 @@ impl Owner {
             Output::Yielded { .. } => Self::Disputed,
             Output::Taken { .. } | Output::TakenBack { .. } => Self::Local(self.take()),
             Output::HandedOver { to: None, .. }
+            | Output::Unused { .. }
             | Output::InUse { .. }
             | Output::Conflict { .. }
             | Output::Send { .. }
@@ -312,7 +314,7 @@ impl Owner {
         *self = match (*self, wanted) {
             (Self::Local(_), None) => Self::LocalPaused { until: now + OWNER_TIMEOUT },
             (Self::Disputed, None) => Self::Unknown,
-            (Self::Disputed, Some(_)) | (_, None | Some(Take::IfSilent | Take::IfAbandoned)) => *self,
+            (Self::Disputed, Some(_)) | (_, None | Some(Take::IfSilent | Take::IfAbandoned | Take::Never)) => *self,
             (_, Some(Take::AtOnce)) => Self::Local(Take::AtOnce),
         };
     }

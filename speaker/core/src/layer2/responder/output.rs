@@ -57,8 +57,13 @@ pub enum Output {
         /// The address.
         address: IpAddr,
     },
-    /// A foreign host uses an address with `Take::IfSilent`. The responder keeps probing, and takes the address once
-    /// the replies stop. It is emitted once each time the host changes.
+    /// Probes for an address with `Take::Never` got no reply from a foreign host.
+    Unused {
+        /// The address.
+        address: IpAddr,
+    },
+    /// A foreign host uses an address with `Take::IfSilent` or `Take::Never`. The responder keeps probing until the
+    /// replies stop. It is emitted once each time the host changes.
     InUse {
         /// The address.
         address: IpAddr,

@@ -259,6 +259,7 @@ impl Speaker {
                 Output::Heard { address, .. } if !self.plan.listening && !self.probes(address) => continue,
                 Output::Taken { .. }
                 | Output::TakenBack { .. }
+                | Output::Unused { .. }
                 | Output::Heard { .. }
                 | Output::Join { .. }
                 | Output::Leave { .. }

@@ -176,6 +176,8 @@ fn facts(address: &str) -> Option<ServiceFacts> {
         held_since: 0,
         ranks: Box::default(),
         in_use: false,
+        tentative: Box::default(),
+        accepted_selection: None,
         always_announce: false,
         has_source_ranges: false,
         skips_relay: false,

@@ -71,18 +71,18 @@ async fn reports_loss(world: &mut World, is_on_subnet: bool, is_b_alive: bool) -
 }
 
 #[tokio::test(start_paused = true)]
-async fn node_that_stood_in_during_an_outage_has_lost_no_interface() {
+async fn node_that_never_had_the_subnet_neither_stands_in_nor_reports_a_lost_interface() {
     let mut world = World::start();
     for is_b_alive in [true, false, true] {
         assert!(!reports_loss(&mut world, false, is_b_alive).await);
-        assert_eq!(world.decision().announcements.announced().count(), if is_b_alive { 0 } else { 10 });
+        assert_eq!(world.decision().announcements.announced().count(), 0);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn lost_interface_is_reported_again_after_an_outage_and_until_it_is_back() {
+async fn lost_interface_is_reported_through_an_outage_and_until_it_is_back() {
     let mut world = World::start();
     for (is_on_subnet, is_b_alive) in [(true, true), (false, true), (false, false), (false, true), (true, true)] {
-        assert_eq!(reports_loss(&mut world, is_on_subnet, is_b_alive).await, !is_on_subnet && is_b_alive);
+        assert_eq!(reports_loss(&mut world, is_on_subnet, is_b_alive).await, !is_on_subnet);
     }
 }

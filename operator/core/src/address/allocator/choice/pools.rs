@@ -170,11 +170,14 @@ impl Chooser<'_> {
         let found = pool
             .offered(family)
             .flat_map(move |span| self.registry.sharing.joinable(&self.facts.key, span.first(), span.last()));
+        // The index knows all sharing terms but the audience.
+        let is_selective = self.registry.audiences.is_selective(&pool.name);
         found.filter(move |found| {
             !pool.reserved.contains_key(found)
                 && !self.registry.trials.has_failed(*found)
                 && !self.in_other_slots.contains(found)
                 && self.blocked.against(*found, &self.facts.key).is_none()
+                && (!is_selective || self.clash(*found).is_none())
         })
     }
 

@@ -128,6 +128,10 @@ fn rank_precedes_the_sharing_terms_which_earlier_releases_read_to_the_end() {
     let world = shared();
     let message = world.facts(LATER).status.allocated_message.unwrap();
     let (text, terms) = message.rsplit_once("; sharing terms ").unwrap();
-    assert_eq!(text, "192.0.2.0 from pool a; 192.0.2.0 is shared with shop/first; joined 192.0.2.0 as holder 2");
-    assert_eq!(terms.len(), 8);
+    assert_eq!(
+        text,
+        "192.0.2.0 from pool a; 192.0.2.0 is shared with shop/first; joined 192.0.2.0 as holder 2; 192.0.2.0 is \
+         tentative, on trial 1"
+    );
+    assert_eq!(Vec::from_iter(terms.split('-').map(str::len)), [8, 8]);
 }

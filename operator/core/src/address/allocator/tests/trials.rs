@@ -2,6 +2,7 @@
 
 use super::retained::retained;
 use super::*;
+use crds::configuration::{Accepted, AcceptedBGPAdvertisement};
 use crds::ip_address_pool::Reservation;
 use serde_json::{Value, json};
 
@@ -65,6 +66,8 @@ fn adopted_requested_reserved_or_retained_address_stays() {
         |world| {
             world.put(service("web", 1));
             world.run();
+            // Releases before 0.10.0 store no trial.
+            world.edit("web", |facts| facts.status.allocated_message = Some("192.0.2.0 from pool a".to_owned()));
             world.restart();
         },
     ];
@@ -158,4 +161,76 @@ fn replacement_fits_a_quota_of_one() {
     world.run();
     conflict(&mut world, "192.0.2.0");
     assert_eq!(world.addresses("web"), ["192.0.2.1"]);
+}
+
+fn stored(world: &World) -> String {
+    world.facts("web").status.allocated_message.unwrap()
+}
+
+fn probed_for_routes(reason: &str) -> Value {
+    json!({"addressGroups": [{"protocol": "bgp", "addresses": "192.0.2.0", "reason": reason, "message": MAC}]})
+}
+
+fn routed(web: ServiceFacts) -> World {
+    let mut world = World::with(&[pool("a", &["192.0.2.0/29"])]);
+    world.content.bgp_peers.push(Accepted { name: "router".into(), ..Accepted::default() });
+    world.content.bgp_advertisements.push(AcceptedBGPAdvertisement { pools: vec!["a".into()], ..Default::default() });
+    world.configure();
+    world.put(web);
+    world.run();
+    world
+}
+
+#[test]
+fn trial_and_its_count_of_replacements_survive_every_change_of_leader() {
+    let mut world = with(&["192.0.2.0/29"], [service("web", 1)]);
+    for (used, next) in [(0, 1), (1, 2), (2, 3), (3, 3)] {
+        world.restart();
+        world.run();
+        conflict(&mut world, &format!("192.0.2.{used}"));
+        assert_eq!(
+            stored(&world),
+            format!("192.0.2.{next} from pool a; 192.0.2.{next} is tentative, on trial {}", next + 1)
+        );
+    }
+}
+
+#[test]
+fn routed_address_is_tentative_until_a_live_node_has_probed_for_it_without_a_reply() {
+    for passed in [json!({"announcing": [{"address": "192.0.2.0"}]}), probed_for_routes("ProbePassed")] {
+        let mut world = routed(asking("web", 1, "192.0.2.0"));
+        for waiting in ["NoEndpoints", "NoAdvertisement", "PoolSilenced", "Tentative", "AddressInUse"] {
+            report(&mut world, probed_for_routes(waiting));
+            world.restart();
+            world.run();
+            assert_eq!(stored(&world), "192.0.2.0 from pool a; 192.0.2.0 is tentative", "{waiting}");
+        }
+        report(&mut world, passed);
+        assert_eq!(stored(&world), "192.0.2.0 from pool a");
+    }
+}
+
+#[test]
+fn reply_to_one_prober_counts_although_the_other_got_none() {
+    let mut world = routed(service("web", 1));
+    let [a, b]: [SpeakerStatus; 2] =
+        ["ProbePassed", "AddressInUse"].map(|reason| serde_json::from_value(probed_for_routes(reason)).unwrap());
+    world.allocator.handle_reports(&Announcements::of([("a", &a), ("b", &b)]), None);
+    world.run();
+    assert_eq!(world.addresses("web"), ["192.0.2.1"]);
+}
+
+#[test]
+fn adopted_address_becomes_tentative_when_a_foreign_host_answers_and_no_node_announces_it() {
+    let mut world = routed(shows(service("web", 1), "192.0.2.0", "metallb"));
+    assert_eq!(stored(&world), "192.0.2.0 from pool a");
+    conflict(&mut world, "192.0.2.0");
+    assert_eq!(stored(&world), "192.0.2.0 from pool a; 192.0.2.0 is tentative");
+}
+
+#[test]
+fn end_of_a_trial_causes_no_write_unless_routes_wait_for_it() {
+    let mut world = with(&["192.0.2.0/29"], [service("web", 1)]);
+    report(&mut world, json!({"announcing": [{"address": "192.0.2.0"}]}));
+    assert_eq!((world.writes("web"), world.allocator.tentative(&key("web"))), (1, Vec::new()));
 }

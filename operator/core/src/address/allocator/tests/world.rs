@@ -134,7 +134,7 @@ impl World {
             Allocation::LeaveAlone => facts.status.allocated_message.clone(),
             Allocation::Disown | Allocation::Release(_) => None,
             Allocation::Keep(_) | Allocation::Assign(_) | Allocation::Waiting(_) => {
-                allocation.condition().map(|reported| reported.message)
+                allocation.condition().map(|reported| reported.with_tentative(&self.allocator.tentative(key)).message)
             }
         };
         self.allocations.insert(key.clone(), allocation);

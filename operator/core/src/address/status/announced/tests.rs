@@ -276,3 +276,33 @@ fn pool_for_node_addresses_is_a_warning_if_no_node_has_any_of_them() {
         ["NodeAddressMissing", "Announced", "Announced"]
     );
 }
+
+#[test]
+fn conflict_degrades_the_stack_whatever_else_the_speakers_report() {
+    let of_bgp = |reason: Option<&str>| SpeakerStatus {
+        address_groups: vec![AddressGroup {
+            protocol: Protocol::Bgp,
+            reason: reason.map(str::to_owned),
+            message: None,
+            addresses: "192.0.2.1".to_owned(),
+        }],
+        ..SpeakerStatus::default()
+    };
+    let of_layer2 = |reason| terms(&[], &[("192.0.2.1", reason)]);
+    let (waiting, in_use) = (of_bgp(Some("Tentative")), of_bgp(Some("AddressInUse")));
+    for statuses in [
+        [of_bgp(None), of_bgp(None), of_layer2("AddressInUse")],
+        [waiting.clone(), waiting.clone(), of_layer2("AddressInUse")],
+        [waiting.clone(), waiting.clone(), in_use.clone()],
+        [of_layer2("NoLocalEndpoints"), waiting, in_use],
+    ] {
+        let all = Announcements::of(["a", "b", "c"].into_iter().zip(&statuses));
+        let condition = announced_condition(&all, &[ip("192.0.2.1")]).unwrap();
+        assert_eq!((condition.announced, condition.reason.as_str()), (false, "AddressInUse"), "{statuses:?}");
+
+        let mut holdings = Holdings::default();
+        holdings.by_address.insert(ip("192.0.2.1"), vec![ServiceKey::new("default", "web")]);
+        all.fill(&mut holdings);
+        assert_eq!(holdings.degrading()[0].reason, "AddressInUse");
+    }
+}

@@ -2,13 +2,15 @@
 
 use super::Surroundings;
 use crate::address::input::request::serves_class;
+use crate::address::registry::audience::Audiences;
 use crate::address::{Holdings, ServiceKey, offered_ranges};
 use crate::reach::compare::is_accepted_by_router;
-use crate::reach::{Comparison, Node, NodeState, Reach, SpeakerNodes, Way};
+use crate::reach::{Comparison, Holders, Node, NodeState, Reach, SpeakerNodes, Way};
 use crate::stack::configuration::approval::losses::{Loss, drops_rules_of_api_server, of_api_server};
 use crate::text::listed;
 use crds::configuration::Content;
 use resolved::Labels;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -60,6 +62,7 @@ impl<'a> Change<'a> {
         }
 
         phrases.extend(self.compare(|_| true, |comparison| self.exposures(comparison)));
+        phrases.extend(self.separations());
         phrases.extend(self.api_server_losses().iter().map(ToString::to_string));
         phrases
     }
@@ -177,6 +180,27 @@ impl<'a> Change<'a> {
             }
         }
         exposed.phrases(|addresses, ways| format!("would announce the hidden address {addresses} through {ways}"))
+    }
+
+    /// The shared addresses whose holders get different audiences, so that the allocator takes the address from some.
+    fn separations(&self) -> Vec<String> {
+        let [before, after] = [self.active, self.wanted].map(|content| LazyCell::new(move || Audiences::read(content)));
+        let mut phrases = Vec::new();
+        for (address, services) in self.guarded_addresses().filter(|(_, services)| services.len() > 1) {
+            let [former, holders] = self.holders(address, services);
+            let differ = |audiences: &Audiences, reach: &Reach<'_>, holders: &Holders<'_>| {
+                let Some(pool) = reach.pool(address) else { return false };
+                BTreeSet::from_iter(holders.iter().map(|(_, labels)| audiences.of(&pool.name, labels))).len() > 1
+            };
+            if differ(&after, &self.new, &holders) && !differ(&before, &self.old, &former) {
+                let services = listed(&Vec::from_iter(services.iter().map(ToString::to_string)));
+                phrases.push(format!(
+                    "would take the shared address {address} from some of {services}: the advertisements' \
+                     serviceSelectors would not select all of them alike"
+                ));
+            }
+        }
+        phrases
     }
 
     /// The addresses in use. The kernel answers for a node's own address, so only its release can harm it.

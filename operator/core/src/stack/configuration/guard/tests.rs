@@ -538,3 +538,19 @@ fn node_with_its_own_advertisement_is_replaced_before_the_next_one_joins() {
     let new = edited(&old, "bgpAdvertisements", &json!({"name": "next", "nodeSelectors": rack("next")}));
     assert_eq!(Cluster::new().with_right(NodeState::Down).holds(&old, &new), None);
 }
+
+#[test]
+fn selector_that_separates_the_holders_of_a_shared_address_is_held() {
+    let mut cluster = Cluster::new();
+    let holders = cluster.holdings.by_address.get_mut(&[192, 0, 2, 1].into()).unwrap();
+    holders.push(ServiceKey::new("shop", "admin"));
+    let (all, only_public) = (json!({"l2Advertisements": [{"name": "lan"}]}), layer2("interfaces", json!([])));
+    cluster.assert_holds(&all, &only_public, &["would take the shared address 192.0.2.1", "shop/admin"]);
+
+    let mut routed = with(&all, "bgpPeers", json!([peer("tor", "192.0.2.254", "left")]));
+    routed["bgpAdvertisements"] = json!([{"name": "wan", "serviceSelectors": [{"matchLabels": {"tier": "public"}}]}]);
+    cluster.assert_holds(&all, &routed, &["would take the shared address 192.0.2.1"]);
+
+    // Holders that an earlier release has let share keep their address, so they hold no other change back.
+    assert_eq!(cluster.holds(&only_public, &with(&only_public, "reachabilityProbes", json!(false))), None);
+}

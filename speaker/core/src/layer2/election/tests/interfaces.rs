@@ -162,24 +162,6 @@ fn a_hosts_own_address_is_no_segment() {
 }
 
 #[test]
-fn a_node_on_the_segment_without_carrier_does_not_decide_where_others_answer() {
-    let mut facts = Facts::new(&["a", "b"]);
-    facts.interfaces("a", vec![interface("eth0", 1, &["203.0.113.1/24"], true)]);
-    facts.record("b").interfaces[0].carrier = false;
-    facts.record("b").interfaces[0].default_route = false;
-    assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec!["eth0".into()], true)));
-    assert_eq!(facts.withheld("b"), Some(Withheld::NoCarrier));
-}
-
-#[test]
-fn a_node_whose_speaker_is_dead_does_not_decide_where_others_answer() {
-    let mut facts = Facts::new(&["a", "b"]);
-    facts.interfaces("a", vec![interface("eth0", 1, &["203.0.113.1/24"], true)]);
-    facts.members.get_mut("b").unwrap().liveness = Liveness::Dead;
-    assert_eq!(facts.answers_on(ADDRESS, "a"), Some((vec!["eth0".into()], true)));
-}
-
-#[test]
 fn equal_interfaces_of_many_addresses_are_shared() {
     let mut facts = Facts::new(&["a"]);
     facts.services[0].addresses = [ip("192.0.2.10"), ip("192.0.2.11")].into();

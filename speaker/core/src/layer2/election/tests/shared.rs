@@ -84,3 +84,21 @@ fn advertisements_of_any_partner_with_endpoints_cover_a_shared_address() {
     facts.services[1].endpoints = Endpoints::default();
     assert_eq!(facts.withheld("a"), Some(Withheld::NoAdvertisement), "the covered one has no endpoints");
 }
+
+#[test]
+fn edit_of_one_holder_changes_no_announcement_until_the_operator_accepts_it() {
+    for (was_selected, edited) in [(false, 1), (false, 2), (true, 1), (true, 2)] {
+        let mut facts = Facts::new(&["a"]);
+        facts.advertisement().service_selectors = vec![Selector::match_labels([("expose", "true")])];
+        facts.services.push(service("web/partner", &[ADDRESS], TrafficPolicy::Cluster, &["a"]));
+        for (number, holder) in facts.services.iter_mut().enumerate() {
+            holder.labels = [("expose", was_selected.to_string())].into_iter().collect();
+            holder.accepted_selection = Some(facts.configuration.selection(&holder.labels));
+            if number < edited {
+                holder.labels = [("expose", (!was_selected).to_string())].into_iter().collect();
+            }
+        }
+        let are_all_edited = edited == 2;
+        assert_eq!(facts.owner().is_some(), was_selected != are_all_edited, "{was_selected}, {edited}");
+    }
+}

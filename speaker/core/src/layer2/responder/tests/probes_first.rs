@@ -302,3 +302,43 @@ fn speaks_from(mac: Mac, address: IpAddr, target: IpAddr) -> Vec<u8> {
         (IpAddr::V4(_) | IpAddr::V6(_), _) => unreachable!("of one family"),
     }
 }
+
+fn never(address: IpAddr) -> Wanted {
+    Wanted { answer: [(address, Take::Never)].into(), ..Wanted::default() }
+}
+
+#[test]
+fn probe_for_a_route_reports_an_unused_address_whatever_members_reply_and_never_takes_it() {
+    for [one, _] in FAMILIES {
+        let (mut responder, start) = holding(&[]);
+        responder.handle_wanted(&never(one), start);
+        let outputs = answered_by(HIGH, one, &mut responder, start, 3 * SECOND);
+        assert!(outputs.contains(&Output::Unused { address: one }), "{outputs:?}");
+        assert!(kinds(&outputs).iter().all(|kind| *kind == FrameKind::Probe), "{outputs:?}");
+        assert!(!replies(&mut responder, one, start + 3 * SECOND));
+    }
+}
+
+#[test]
+fn foreign_host_is_reported_to_the_probe_for_a_route_and_again_to_the_probe_of_an_owner() {
+    for [one, _] in FAMILIES {
+        let (mut responder, mut now) = holding(&[]);
+        for wanted in [never(one), if_silent(&[one]), never(one)] {
+            responder.handle_wanted(&wanted, now);
+            let mut events = answered_by(FOREIGN, one, &mut responder, now, 5 * SECOND);
+            events
+                .retain(|output| matches!(output, Output::InUse { .. } | Output::Unused { .. } | Output::Taken { .. }));
+            assert_eq!(events, [Output::InUse { address: one, mac: FOREIGN }]);
+            now += 5 * SECOND;
+        }
+    }
+}
+
+#[test]
+fn answered_address_falls_silent_when_it_is_only_to_be_probed() {
+    for [one, _] in FAMILIES {
+        let (mut responder, now) = holding(&[one]);
+        responder.handle_wanted(&never(one), now);
+        assert!(!replies(&mut responder, one, now));
+    }
+}

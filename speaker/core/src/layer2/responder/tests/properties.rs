@@ -96,6 +96,7 @@ impl Model {
             | Output::InUse { .. }
             | Output::Conflict { .. }
             | Output::LeaveComplete
+            | Output::Unused { .. }
             | Output::Dropped(_) => {}
         }
         Ok(())

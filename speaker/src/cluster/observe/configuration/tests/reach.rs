@@ -175,12 +175,14 @@ fn decided(decision: &Decision, nodes: &[Node]) -> Announced {
         };
         announced
             .extend(elect(&view, &Default::default()).announced().map(|address| (address, Way::Layer2.to_string())));
+        let probes = &Default::default();
         let routes = Selection::default().routes(&Input {
             view: &view,
             is_api_server_failing: false,
             stale: &stale,
             phase: Phase::Serving,
             is_starting: false,
+            probes,
             med_counter: view::MedCounter::default(),
         });
         for route in routes.addresses.values() {
