@@ -52,13 +52,14 @@ pub struct BGPPeerSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer_port: Option<i32>,
     /// The hold time that the speaker offers: `3s` or more, or `0s` for no keepalives. Default: three times
-    /// `keepaliveTime` if that is set, otherwise `9s`, or `90s` if the router refuses that.
+    /// `keepaliveTime` if that is set, otherwise `9s`, or `90s` if the router refuses that. Without either field,
+    /// the speaker also outlasts a router's pause of up to 90 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold_time: Option<String>,
     /// The interval between KEEPALIVE messages. Default: a third of the hold time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keepalive_time: Option<String>,
-    /// The time between connection attempts, in whole seconds from `1s` to `65535s`. Default: 1 s, doubling up to 30 s.
+    /// The time between connection attempts, in whole seconds from `1s` to `65535s`. Default: 1 s, doubling up to 5 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connect_time: Option<String>,
     /// The BGP identifier of the speakers, written like an IPv4 address. Default: an IPv4 address of the node, or else

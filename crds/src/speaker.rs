@@ -353,7 +353,7 @@ impl AddressFamily {
 /// State of a BGP session (RFC 4271).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum SessionState {
-    /// Waiting for the next attempt to connect.
+    /// Waiting for the next attempt to connect, or for a router that has been silent for the hold time.
     #[default]
     Idle,
     /// The TCP connection is being opened.

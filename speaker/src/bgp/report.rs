@@ -20,6 +20,8 @@ pub(crate) struct SessionReport {
     pub(crate) configuration: u64,
     /// The session keeps its old settings until this node's turn.
     pub(crate) awaits_turn: bool,
+    /// The session counts as down, but still has its connection; see [`State::Silent`].
+    pub(crate) is_silent: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -34,7 +36,8 @@ pub(super) struct Report {
 
 impl SessionReport {
     pub(crate) fn new(session: &Session, status: SessionStatus) -> Self {
-        Self { status, configuration: session.configuration(), awaits_turn: session.awaits_turn() }
+        let is_silent = session.state() == State::Silent;
+        Self { status, configuration: session.configuration(), awaits_turn: session.awaits_turn(), is_silent }
     }
 }
 
@@ -52,7 +55,8 @@ pub(crate) fn status(session: &Session) -> SessionStatus {
 
 fn session_state(state: State) -> SessionState {
     match state {
-        State::Idle => SessionState::Idle,
+        // The API has only the states of the RFC, and `lastError` tells these two apart.
+        State::Idle | State::Silent => SessionState::Idle,
         State::Connect => SessionState::Connect,
         State::OpenSent => SessionState::OpenSent,
         State::OpenConfirm => SessionState::OpenConfirm,

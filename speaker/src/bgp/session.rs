@@ -12,7 +12,7 @@ use k8s_openapi::jiff::Timestamp;
 use runtime::deadline::sleep_until;
 use serde::{Deserialize, Serialize};
 use speaker_core::bgp::{
-    ConnectFailure, Limitation, LocalAddresses, Output, Peer, PeerConfig, Session, Shutdown, Snapshot, Target,
+    ConnectFailure, Limitation, LocalAddresses, Output, Peer, PeerConfig, Session, Shutdown, Snapshot, State, Target,
 };
 use speaker_core::view::NodeName;
 use tokio::sync::{oneshot, watch};
@@ -96,8 +96,11 @@ impl Task {
         let inherited = inherited.and_then(|(frozen, socket)| Some((frozen, Transport::adopt(socket).ok()?)));
         let (session, transport, path) = match inherited {
             Some((frozen, transport)) => {
-                (status.state, status.since) = (SessionState::Established, frozen.since);
                 let session = Session::resume(first, frozen.connection, rand::random(), Instant::now());
+                if session.state() != State::Silent {
+                    status.state = SessionState::Established;
+                }
+                status.since = frozen.since;
                 (session, transport, Some(frozen.path))
             }
             None => (Session::new(first, rand::random(), Instant::now()), Transport::Closed, None),
@@ -130,7 +133,7 @@ impl Task {
                     self.handle_transport(event, &buffer);
                     self.explain_rejection().await;
                 }
-                () = sleep_until(deadline.map(Into::into)) => self.session.handle_timeout(Instant::now()),
+                () = sleep_until(deadline.map(Into::into)) => self.handle_timeout(),
                 Some(change) = OptionFuture::from(self.bfd.as_mut().map(bfd::Subscription::changed)) => match change {
                     bfd::Change::Failed => self.session.handle_bfd_down(Instant::now()),
                     bfd::Change::Up => self.session.handle_bfd_up(Instant::now()),
@@ -156,6 +159,14 @@ impl Task {
         self.status.peer.clone_from(&self.session.config().name);
         if let Some(claim) = &self.claim {
             claim.rename(&self.status.peer);
+        }
+    }
+
+    fn handle_timeout(&mut self) {
+        let now = Instant::now();
+        self.session.handle_timeout(now);
+        if let Some(duration) = self.transport.unacknowledged_for() {
+            self.session.handle_unacknowledged(duration, now);
         }
     }
 
@@ -204,6 +215,10 @@ impl Task {
                 Output::Close(last) => {
                     self.claim = None;
                     self.transport.close(&last).await;
+                }
+                Output::Abort => {
+                    self.claim = None;
+                    self.half_open_port = self.transport.abort();
                 }
             }
         }
@@ -258,7 +273,7 @@ impl Task {
         self.apply_outputs().await;
         let Transport::Open(stream) = self.transport else { return None };
         let (name, since) = (self.status.peer, self.status.since);
-        let frozen = Frozen { name, path: self.path?, since, connection: self.session.snapshot()? };
+        let frozen = Frozen { name, path: self.path?, since, connection: self.session.snapshot(Instant::now())? };
         Some((frozen, stream.into_std().ok()?.into()))
     }
 

@@ -14,7 +14,9 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time;
 
 use super::path::{self, Path};
-use crate::host::socket_options::{control_socket, set_md5_password, set_minimum_ttl, socket_address};
+use crate::host::socket_options::{
+    control_socket, set_md5_password, set_minimum_ttl, socket_address, unacknowledged_for,
+};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a closing connection may take to deliver its last bytes.
@@ -89,6 +91,19 @@ impl Transport {
         };
         *self = next;
         event
+    }
+
+    /// How long the router's TCP has owed an acknowledgment, if it owes one.
+    pub(super) fn unacknowledged_for(&self) -> Option<Duration> {
+        let Self::Open(stream) = self else { return None };
+        unacknowledged_for(&SockRef::from(stream)).ok()?
+    }
+
+    /// Closes at once, which frees the local port. Returns that port.
+    pub(super) fn abort(&mut self) -> Option<u16> {
+        let Self::Open(stream) = std::mem::replace(self, Self::Closed) else { return None };
+        SockRef::from(&stream).set_linger(Some(Duration::ZERO)).ok()?;
+        stream.local_addr().ok().map(|local| local.port())
     }
 
     /// Sends the last bytes and closes.

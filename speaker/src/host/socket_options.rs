@@ -1,10 +1,12 @@
 //! Socket options of routing protocols. None needs more than `CAP_NET_RAW`.
 
 use std::io;
+use std::mem::offset_of;
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use std::os::fd::AsRawFd;
+use std::time::Duration;
 
-use libc::c_int;
+use libc::{c_int, tcp_info};
 use socket2::{Domain, SockAddr, Socket, Type};
 
 /// DSCP CS6, network control (RFC 4594 §3.2), as a TOS byte.
@@ -60,15 +62,26 @@ pub(crate) fn set_md5_password(socket: &Socket, peer: IpAddr, password: &[u8]) -
 }
 
 /// The number that identifies the socket's network namespace until the kernel stops.
-#[allow(unsafe_code)]
 pub(super) fn namespace_cookie(socket: &Socket) -> io::Result<u64> {
-    let mut cookie = 0_u64;
-    let mut length = size_of_val(&cookie) as libc::socklen_t;
-    let (level, name) = (libc::SOL_SOCKET, libc::SO_NETNS_COOKIE);
-    // SAFETY: the descriptor is open, and the kernel writes at most `length` bytes, which the cookie has.
+    get(socket, libc::SOL_SOCKET, libc::SO_NETNS_COOKIE).map(u64::from_ne_bytes)
+}
+
+/// The time since the peer's last acknowledgment, or `None` if no TCP segment or probe waits for one.
+pub(crate) fn unacknowledged_for(socket: &Socket) -> io::Result<Option<Duration>> {
+    let info: [u8; size_of::<tcp_info>()] = get(socket, libc::IPPROTO_TCP, libc::TCP_INFO)?;
+    let number = |offset: usize| info[offset..].first_chunk().copied().map_or(0, u32::from_ne_bytes);
+    let is_waiting = number(offset_of!(tcp_info, tcpi_unacked)) > 0 || info[offset_of!(tcp_info, tcpi_probes)] > 0;
+    Ok(is_waiting.then(|| Duration::from_millis(number(offset_of!(tcp_info, tcpi_last_ack_recv)).into())))
+}
+
+/// Reads the first bytes of an option that has no safe wrapper.
+#[allow(unsafe_code)]
+fn get<const N: usize>(socket: &Socket, level: c_int, name: c_int) -> io::Result<[u8; N]> {
+    let (mut value, mut length) = ([0; N], N as libc::socklen_t);
+    // SAFETY: the descriptor is open, and the kernel writes at most `length` bytes, which the value has.
     let result =
-        unsafe { libc::getsockopt(socket.as_raw_fd(), level, name, (&raw mut cookie).cast(), &raw mut length) };
-    if result == 0 { Ok(cookie) } else { Err(io::Error::last_os_error()) }
+        unsafe { libc::getsockopt(socket.as_raw_fd(), level, name, value.as_mut_ptr().cast(), &raw mut length) };
+    if result == 0 { Ok(value) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Sets an option that has no safe wrapper. `value` must have the layout that the kernel expects.

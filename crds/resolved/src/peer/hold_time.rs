@@ -7,7 +7,8 @@ use crate::PeerConfig;
 impl PeerConfig {
     /// The first offer of a peer without timers of its own. A router without BFD keeps a dead node's routes this long.
     pub const FIRST_HOLD_TIME: Duration = Duration::from_secs(9);
-    /// The offer of such a peer to a router that refuses the first, as RFC 4271 §10 suggests it.
+    /// The offer of such a peer to a router that refuses the first, as RFC 4271 §10 suggests it. Such a peer
+    /// also stays this long in a session whose router is silent.
     pub const FALLBACK_HOLD_TIME: Duration = Duration::from_secs(90);
 
     /// The hold time to offer to a router that has refused none.

@@ -2,6 +2,10 @@
 //!
 //! Memory is bounded on both sides. The inbox holds less than one message. The outbox gets new UPDATEs only when it is
 //! empty, so changes that pile up behind a slow router collapse into one difference.
+//!
+//! A peer without timers outlasts a pause of its router. The short hold time is for the router, which must drop a dead
+//! node. A speaker installs no routes, so leaving gains it nothing, and BIRD answers an expired hold timer by turning the
+//! node away for a minute. Such a connection is *silent* after the negotiated hold time, and ends after the fallback.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
@@ -30,6 +34,8 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_SEND_HOLD_TIME: Duration = Duration::from_mins(8);
 /// RFC 4271 §4.4.
 const MIN_KEEPALIVE_TIME: Duration = Duration::from_secs(1);
+/// KEEPALIVEs that are closer together say nothing about the router's timer, as FRR sends two at the start.
+const MIN_KEEPALIVE_GAP: Duration = Duration::from_millis(500);
 
 /// Messages of a session since the process started.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -67,15 +73,17 @@ pub struct Snapshot {
     /// The settings in use, without the password.
     pub(super) settings: PeerConfig,
     offer: Offer,
-    /// Releases before 0.9.0 pass none on, and have offered the `hold_time` of their settings.
+    /// The hold time in our OPEN. If it is absent, that was the `hold_time` of the settings.
     #[serde(default)]
     offered_hold_time: Option<u16>,
     #[serde(default)]
     pub(super) first_offer: FirstOffer,
     local: LocalAddresses,
-    /// Has the negotiated hold time in place of the router's own. Releases before 0.9.0 know no shorter offer than that of
-    /// their settings, and would otherwise send too few keepalives.
+    /// Has the negotiated hold time in place of the router's own.
     router: RouterOpen,
+    /// The time since the router's last message. Release 0.9.0 passes none on, and has no silent connection.
+    #[serde(default)]
+    silent_for: Duration,
     sent: Vec<IpNet>,
     inbox: Vec<u8>,
     outbox: Vec<u8>,
@@ -98,13 +106,14 @@ impl Snapshot {
 enum Phase {
     OpenSent,
     OpenConfirm(RouterOpen),
-    Established { router: RouterOpen, ribs: BTreeMap<Family, RibOut>, end_of_rib_sent: bool },
+    Established { router: RouterOpen, ribs: BTreeMap<Family, RibOut>, end_of_rib_sent: bool, is_silent: bool },
 }
 
 /// The state that a connection borrows from its session.
 pub(super) struct Context<'a> {
     pub(super) config: &'a PeerConfig,
     pub(super) counters: &'a mut Counters,
+    pub(super) first_offer: &'a mut FirstOffer,
     pub(super) now: Instant,
 }
 
@@ -118,6 +127,7 @@ pub(super) struct Connection {
     inbox: Vec<u8>,
     outbox: VecDeque<u8>,
     last_received: Instant,
+    last_keepalive_received: Option<Instant>,
     last_keepalive: Instant,
     /// When the socket last took bytes, or the outbox was last seen empty.
     last_progress: Instant,
@@ -134,9 +144,18 @@ impl Connection {
 
     /// Continues a connection of another process. It sends every route again, because the snapshot has no attributes.
     pub(super) fn resume(snapshot: Snapshot, context: &mut Context<'_>) -> Self {
-        let phase = Phase::Established { router: snapshot.router, ribs: BTreeMap::new(), end_of_rib_sent: true };
+        let phase = Phase::Established {
+            router: snapshot.router,
+            ribs: BTreeMap::new(),
+            end_of_rib_sent: true,
+            is_silent: false,
+        };
         let hold_time = snapshot.offered_hold_time.unwrap_or(context.config.last_offer());
         let mut connection = Self::new(phase, snapshot.offer, hold_time, snapshot.local, context.now);
+        if connection.silence_limit(context.config).is_some() {
+            connection.last_received = context.now.checked_sub(snapshot.silent_for).unwrap_or(context.now);
+            connection.set_silent(connection.negotiated().is_some_and(|hold| snapshot.silent_for >= hold));
+        }
         connection.inbox = snapshot.inbox;
         connection.outbox = snapshot.outbox.into();
         connection.add_ribs(context.config, &snapshot.sent);
@@ -154,6 +173,7 @@ impl Connection {
             inbox,
             outbox,
             last_received: now,
+            last_keepalive_received: None,
             last_keepalive: now,
             last_progress: now,
         }
@@ -164,6 +184,7 @@ impl Connection {
         config: &PeerConfig,
         fingerprint: Fingerprint,
         first_offer: FirstOffer,
+        now: Instant,
     ) -> Option<Snapshot> {
         let Phase::Established { router, ribs, .. } = &self.phase else { return None };
         Some(Snapshot {
@@ -174,6 +195,7 @@ impl Connection {
             first_offer,
             local: self.local,
             router: RouterOpen { hold_time: self.hold_time()?, ..router.clone() },
+            silent_for: now.saturating_duration_since(self.last_received),
             sent: ribs.values().flat_map(RibOut::sent).collect(),
             inbox: self.inbox.clone(),
             outbox: self.outbox.iter().copied().collect(),
@@ -196,8 +218,54 @@ impl Connection {
         self.router().map(|router| router.hold_time.min(self.offered_hold_time))
     }
 
+    /// The negotiated hold time, unless it is zero.
+    fn negotiated(&self) -> Option<Duration> {
+        self.hold_time().filter(|seconds| *seconds > 0).map(|seconds| Duration::from_secs(seconds.into()))
+    }
+
     pub(super) fn is_established(&self) -> bool {
         matches!(self.phase, Phase::Established { .. })
+    }
+
+    /// How long the router may be silent, if that is longer than the negotiated hold time.
+    fn silence_limit(&self, config: &PeerConfig) -> Option<Duration> {
+        let outlasts_hold_time = self.negotiated().is_some_and(|hold| hold < config.hold_time);
+        (self.is_established() && config.first_hold_time.is_some() && outlasts_hold_time).then_some(config.hold_time)
+    }
+
+    fn is_silent(&self) -> bool {
+        matches!(self.phase, Phase::Established { is_silent: true, .. })
+    }
+
+    fn set_silent(&mut self, silent: bool) {
+        if let Phase::Established { is_silent, .. } = &mut self.phase {
+            *is_silent = silent;
+        }
+    }
+
+    fn made_first_offer(&self, config: &PeerConfig) -> bool {
+        self.offered_hold_time != config.last_offer()
+    }
+
+    /// Why the open connection counts as down. Silence says nothing about a router that ignores our first offer.
+    pub(super) fn silence(&self, config: &PeerConfig, first_offer: FirstOffer) -> Option<Error> {
+        let ignores_offer = self.made_first_offer(config) && first_offer == FirstOffer::Refused;
+        if !self.is_silent() || ignores_offer {
+            return None;
+        }
+        Some(Error::Silent { hold_time: self.negotiated()?, limit: self.silence_limit(config)? })
+    }
+
+    /// Ends a silent connection whose TCP has not answered for two keepalive intervals.
+    ///
+    /// Such a router has lost its power or its link, and has not paused. After a reboot it may never reset the old
+    /// connection: TCP retransmits ever more rarely, and ignores a reset without the MD5 signature. Two intervals have
+    /// always passed when such a connection becomes silent, so it ends at the negotiated hold time.
+    pub(super) fn handle_unacknowledged(&self, duration: Duration, now: Instant) -> Result<(), Error> {
+        if self.is_silent() && self.negotiated().is_some_and(|hold| duration >= hold * 2 / 3) {
+            return Err(Error::Unanswered(now - self.last_received));
+        }
+        Ok(())
     }
 
     pub(super) fn receive(&mut self, bytes: &[u8], context: &mut Context<'_>) -> Result<(), Error> {
@@ -207,6 +275,10 @@ impl Connection {
         while let Some((message, rest)) = message::split(stream).map_err(Error::Protocol)? {
             stream = rest;
             self.last_received = context.now;
+            if self.is_silent() {
+                self.set_silent(false);
+                self.last_progress = context.now;
+            }
             context.counters.total_received += 1;
             self.handle_message(message, context)?;
         }
@@ -216,7 +288,9 @@ impl Connection {
 
     fn handle_message(&mut self, message: Message<'_>, context: &mut Context<'_>) -> Result<(), Error> {
         let unexpected = |code| Err(Error::Protocol(Notification::new(code)));
-        context.counters.keepalives_received += u64::from(message == Message::Keepalive);
+        if message == Message::Keepalive {
+            self.handle_keepalive(context);
+        }
         match (&mut self.phase, message) {
             (_, Message::Notification { code, subcode, data }) => {
                 return Err(self.explain(Notification::with((code, subcode), data), context.config));
@@ -229,8 +303,8 @@ impl Connection {
                 self.send_keepalive(context);
             }
             (Phase::OpenConfirm(router), Message::Keepalive) => {
-                self.phase =
-                    Phase::Established { router: router.clone(), ribs: BTreeMap::new(), end_of_rib_sent: false };
+                let (router, ribs) = (router.clone(), BTreeMap::new());
+                self.phase = Phase::Established { router, ribs, end_of_rib_sent: false, is_silent: false };
                 self.add_ribs(context.config, &[]);
             }
             (Phase::Established { .. }, Message::Keepalive) => {}
@@ -248,6 +322,18 @@ impl Connection {
             (Phase::Established { .. }, Message::Open(_)) => return unexpected(message::UNEXPECTED_IN_ESTABLISHED),
         }
         Ok(())
+    }
+
+    /// Two KEEPALIVEs in good time show that the router keeps to the negotiated hold time.
+    fn handle_keepalive(&mut self, context: &mut Context<'_>) {
+        context.counters.keepalives_received += 1;
+        let Some((previous, hold)) = self.last_keepalive_received.replace(context.now).zip(self.negotiated()) else {
+            return;
+        };
+        let is_timely = (MIN_KEEPALIVE_GAP..=hold * 2 / 3).contains(&(context.now - previous));
+        if is_timely && self.made_first_offer(context.config) {
+            *context.first_offer = FirstOffer::NotRefused;
+        }
     }
 
     fn explain(&self, notification: Notification, config: &PeerConfig) -> Error {
@@ -293,7 +379,7 @@ impl Connection {
 
     /// Queues the UPDATEs that the router lacks, unless earlier bytes are still waiting.
     pub(super) fn send_routes(&mut self, routes: &RouteTable, context: &mut Context<'_>) {
-        let Phase::Established { router, ribs, end_of_rib_sent } = &mut self.phase else { return };
+        let Phase::Established { router, ribs, end_of_rib_sent, .. } = &mut self.phase else { return };
         if !self.outbox.is_empty() {
             return;
         }
@@ -339,11 +425,16 @@ impl Connection {
 
     pub(super) fn handle_timeout(&mut self, context: &mut Context<'_>) -> Result<(), Error> {
         let expired = self.deadlines(context.config).map(|timer| timer.filter(|deadline| *deadline <= context.now));
-        let [hold, send_hold, keepalive] = expired;
+        let [hold, silence, send_hold, keepalive] = expired;
         if let Some(deadline) = hold {
             return Err(Error::HoldTimer(deadline - self.last_received));
         }
-        if let Some(deadline) = send_hold {
+        if silence.is_some() {
+            self.set_silent(true);
+            if self.made_first_offer(context.config) {
+                *context.first_offer = context.first_offer.after_silence();
+            }
+        } else if let Some(deadline) = send_hold {
             return Err(Error::SendHoldTimer(deadline - self.last_progress));
         }
         if keepalive.is_some() {
@@ -352,11 +443,11 @@ impl Connection {
         Ok(())
     }
 
-    /// When the hold timer, the send hold timer and the keepalive timer expire.
-    pub(super) fn deadlines(&self, config: &PeerConfig) -> [Option<Instant>; 3] {
-        let seconds = self.hold_time().unwrap_or(0);
-        let negotiated = (seconds > 0).then(|| Duration::from_secs(seconds.into()));
-        let hold = negotiated.or((!self.is_established()).then_some(OPEN_TIMEOUT));
+    /// When the hold timer expires, the connection becomes silent, and the send hold and keepalive timers expire.
+    pub(super) fn deadlines(&self, config: &PeerConfig) -> [Option<Instant>; 4] {
+        let (negotiated, silence_limit) = (self.negotiated(), self.silence_limit(config));
+        let silence = if silence_limit.is_some() && !self.is_silent() { negotiated } else { None };
+        let hold = silence_limit.or(negotiated).or((!self.is_established()).then_some(OPEN_TIMEOUT));
         let send_hold = negotiated.map_or(DEFAULT_SEND_HOLD_TIME, |hold| hold * 2);
         let keepalive = negotiated.map(|hold| {
             let configured = config.keepalive_time.filter(|time| !time.is_zero());
@@ -366,7 +457,9 @@ impl Connection {
         let idle = self.outbox.is_empty();
         [
             hold.map(|time| self.last_received + time),
-            (!idle).then(|| self.last_progress + send_hold),
+            silence.map(|time| self.last_received + time),
+            // A paused router reads nothing either.
+            (!idle && !self.is_silent()).then(|| self.last_progress + send_hold),
             keepalive.filter(|_| idle).map(|time| self.last_keepalive + time),
         ]
     }

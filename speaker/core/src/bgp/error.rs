@@ -107,6 +107,21 @@ pub enum Error {
     /// The router was silent for the hold time.
     #[error("hold timer expired: no message from the router for {} s", .0.as_secs())]
     HoldTimer(Duration),
+    /// The router is silent, and the connection stays open for it.
+    #[error(
+        "no message from the router for the hold time of {} s; the connection stays open for up to {} s, in case the \
+         router has only paused",
+        .hold_time.as_secs(), .limit.as_secs()
+    )]
+    Silent {
+        /// The negotiated hold time.
+        hold_time: Duration,
+        /// The silence after which the connection ends.
+        limit: Duration,
+    },
+    /// The router was silent for the hold time, and so was its TCP.
+    #[error("hold timer expired: no message from the router for {} s, and its TCP does not answer", .0.as_secs())]
+    Unanswered(Duration),
     /// The router stopped reading (RFC 9687).
     #[error("send hold timer expired: the router read nothing for {} s", .0.as_secs())]
     SendHoldTimer(Duration),
@@ -118,7 +133,7 @@ pub enum Error {
 impl Error {
     /// Whether the router may simply be out of reach. With every other error its BGP daemon has answered.
     pub(super) fn is_path_failure(&self) -> bool {
-        matches!(self, Self::Connect(_) | Self::HoldTimer(_) | Self::BfdDown)
+        matches!(self, Self::Connect(_) | Self::HoldTimer(_) | Self::Unanswered(_) | Self::BfdDown)
     }
 
     /// The error in words, with the causes that only these settings allow. `source` is this node's address.
@@ -152,6 +167,8 @@ impl Error {
             | Self::ClosedEarly
             | Self::HeldLocally
             | Self::Lost(_)
+            | Self::Silent { .. }
+            | Self::Unanswered(_)
             | Self::LocalAsnRejected { .. }
             | Self::LocalIdRejected { .. }
             | Self::HoldTimeRejected { .. }

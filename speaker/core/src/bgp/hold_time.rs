@@ -1,18 +1,15 @@
 //! Chooses the hold time of the next OPEN from the way in which the router took the earlier ones.
 
-use std::time::Duration;
-
 use serde::{Deserialize, Serialize};
 
 use super::PeerConfig;
-use super::error::Error;
 
 /// The router's response to [`PeerConfig::first_hold_time`]. Other releases read it in a handover.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum FirstOffer {
     #[default]
     NotRefused,
-    /// The last connection expired soon after its start. A router that fails at that moment looks the same.
+    /// The router was silent for the hold time, and has sent no timely KEEPALIVE since. A pause looks the same.
     ExpiredOnce,
     /// The session keeps this state across connections. BIRD turns a neighbor away for a minute after a refusal, which
     /// would otherwise prolong every later outage.
@@ -25,23 +22,11 @@ impl FirstOffer {
         if self == Self::Refused { config.last_offer() } else { config.first_offer() }
     }
 
-    /// The state after a connection that made the first offer has failed. `age` is `None` unless it was established.
+    /// The state after the router has been silent for a hold time that came from the first offer.
     ///
-    /// A router may refuse with a NOTIFICATION (RFC 4271 §6.2). Older releases of BIRD instead accept the hold time, but
-    /// keep a longer `keepalive time`, so that every connection expires soon after its start.
-    pub(super) fn after_failure(self, error: &Error, age: Option<Duration>) -> Self {
-        if matches!(error, Error::HoldTimeRejected { .. }) {
-            return Self::Refused;
-        }
-        let Some(age) = age else { return self };
-
-        let has_expired_early = matches!(error, Error::HoldTimer(hold_time) if age < *hold_time * 2);
-        if !has_expired_early {
-            Self::NotRefused
-        } else if self == Self::NotRefused {
-            Self::ExpiredOnce
-        } else {
-            Self::Refused
-        }
+    /// A router should refuse with a NOTIFICATION (RFC 4271 §6.2). Older releases of BIRD instead accept the hold time, but
+    /// keep a longer `keepalive time`, so that they are silent again and again without a timely KEEPALIVE in between.
+    pub(super) fn after_silence(self) -> Self {
+        if self == Self::NotRefused { Self::ExpiredOnce } else { Self::Refused }
     }
 }

@@ -19,13 +19,16 @@ use super::{Family, PeerConfig};
 use crate::bfd::NotUp;
 use crate::jitter::Jitter;
 
-/// The wait after the first failure. It doubles with each further one.
-const RETRY: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
+/// The wait after an attempt that has failed. A router must have its routes within 15 s of its return. That is the time
+/// for the rest of an unanswered attempt, and for two waits, because FRR turns connections away after its start.
+const RETRY: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(5) };
+/// The wait after an established connection has ended. A router that accepts the session and then drops it, as at a
+/// prefix limit, must not get and lose the routes every few seconds.
+const RECONNECT: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
 /// The longest wait while another speaker on this node holds the session. The node has no routes between that speaker's
 /// exit and the next attempt.
 const HELD_RETRY: Duration = Duration::from_secs(2);
-/// A connection that lasted this long resets the back-off. A router that accepts the session and then drops it, as at
-/// a prefix limit, must not cause a reconnect every second.
+/// A connection that lasted this long resets both back-offs.
 const STABLE: Duration = Duration::from_secs(10);
 /// A router that turns every connection away for this long may be waiting for BFD, as FRR 10.3 always does. It is longer
 /// than the time for which FRR does the same after its start.
@@ -50,6 +53,9 @@ pub enum State {
     OpenConfirm,
     /// Routes are sent.
     Established,
+    /// The router has sent nothing for the negotiated hold time. The session counts as down, but its connection stays
+    /// established. Only a peer without timers of its own has this state, which is none of the RFC.
+    Silent,
 }
 
 /// A peer of this node and the routes that it should have.
@@ -79,6 +85,8 @@ pub enum Output {
     Connect,
     /// Send these last bytes and close the connection, or abandon the attempt to open it.
     Close(Vec<u8>),
+    /// Drop the connection with all that it has not delivered. The router may still have its end of it.
+    Abort,
 }
 
 /// Why a session ends for good.
@@ -114,6 +122,8 @@ pub struct Session {
     link: Link,
     /// Attempts that have failed in a row.
     failures: u32,
+    /// Established connections that have ended in a row before they were stable.
+    drops: u32,
     /// The first and the last of the latest attempts, if the router has turned all of them away.
     turned_away: Option<(Instant, Instant)>,
     /// This node's address in the latest connection.
@@ -139,6 +149,7 @@ impl Session {
             routes: peer.routes,
             link: Link::Idle { retry_at: now },
             failures: 0,
+            drops: 0,
             turned_away: None,
             source: None,
             first_offer: FirstOffer::default(),
@@ -158,17 +169,24 @@ impl Session {
         let mut session = Self::new(Peer { config, ..peer }, seed, now);
         session.inherited = Some(snapshot.fingerprint.clone());
         session.first_offer = snapshot.first_offer;
-        let mut context = Context { config: &session.config, counters: &mut session.counters, now };
-        session.link = Link::Open { connection: Box::new(Connection::resume(snapshot, &mut context)), since: now };
+        let mut context = Context {
+            config: &session.config,
+            counters: &mut session.counters,
+            first_offer: &mut session.first_offer,
+            now,
+        };
+        let connection = Box::new(Connection::resume(snapshot, &mut context));
+        session.error = connection.silence(&session.config, session.first_offer);
+        session.link = Link::Open { connection, since: now };
         session.was_established = true;
         session.configure(peer.config, must_wait, now);
         session
     }
 
-    /// The state that [`Session::resume`] needs; `None` unless the session is established.
-    pub fn snapshot(&self) -> Option<Snapshot> {
+    /// The state that [`Session::resume`] needs; `None` unless the session is established or silent.
+    pub fn snapshot(&self, now: Instant) -> Option<Snapshot> {
         let fingerprint = self.inherited.clone().unwrap_or_else(|| Fingerprint::of(&self.config));
-        self.connection()?.snapshot(&self.config, fingerprint, self.first_offer)
+        self.connection()?.snapshot(&self.config, fingerprint, self.first_offer, now)
     }
 
     /// Takes new settings and routes. Only settings that are fixed for a connection reset it, and only in this node's turn.
@@ -180,7 +198,7 @@ impl Session {
 
     fn configure(&mut self, config: PeerConfig, must_wait: bool, now: Instant) {
         let must_reset = self.must_reset_for(&config);
-        if must_wait && self.state() == State::Established && (must_reset || self.config.may_stop_bfd(&config)) {
+        if must_wait && self.is_established() && (must_reset || self.config.may_stop_bfd(&config)) {
             self.config.name.clone_from(&config.name);
             self.deferred = Some(config);
             return;
@@ -227,7 +245,8 @@ impl Session {
             capabilities: !matches!(&self.error, Some(Error::Notified(it)) if it.code == message::UNSUPPORTED_PARAMETER),
         };
         let hold_time = self.first_offer.next_hold_time(&self.config);
-        let mut context = Context { config: &self.config, counters: &mut self.counters, now };
+        let mut context =
+            Context { config: &self.config, counters: &mut self.counters, first_offer: &mut self.first_offer, now };
         let connection = Box::new(Connection::open(offer, hold_time, local, &mut context));
         self.link = Link::Open { connection, since: now };
     }
@@ -267,6 +286,11 @@ impl Session {
         });
     }
 
+    /// The router's TCP has acknowledged nothing for this long, although it owes an answer. Call this after each timeout.
+    pub fn handle_unacknowledged(&mut self, duration: Duration, now: Instant) {
+        self.drive(now, |connection, _| connection.handle_unacknowledged(duration, now));
+    }
+
     /// Another process on this node is connected to the router, which explains why it turned our connection down.
     pub fn handle_held_locally(&mut self, now: Instant) {
         if let Link::Idle { retry_at } = &mut self.link {
@@ -285,8 +309,8 @@ impl Session {
     /// BFD has come up. The router is evidently reachable, so the back-off ends. It also starts from the beginning,
     /// because a router in strict mode may reject one more attempt before its own BFD is up.
     pub fn handle_bfd_up(&mut self, now: Instant) {
-        if self.state() != State::Established {
-            self.failures = 0;
+        if !self.is_established() {
+            (self.failures, self.drops) = (0, 0);
         }
         if let Link::Idle { retry_at } = &mut self.link {
             *retry_at = now;
@@ -355,6 +379,9 @@ impl Session {
         match &self.link {
             Link::Idle { .. } | Link::Stopped => State::Idle,
             Link::Connecting => State::Connect,
+            Link::Open { connection, .. } if connection.silence(&self.config, self.first_offer).is_some() => {
+                State::Silent
+            }
             Link::Open { connection, .. } if connection.is_established() => State::Established,
             Link::Open { connection, .. } if connection.router().is_some() => State::OpenConfirm,
             Link::Open { .. } => State::OpenSent,
@@ -363,7 +390,7 @@ impl Session {
 
     /// The negotiated hold time in seconds; `None` unless the session is established.
     pub fn hold_time(&self) -> Option<u16> {
-        self.connection().filter(|connection| connection.is_established())?.hold_time()
+        self.working_connection()?.hold_time()
     }
 
     /// Why the session is down; `None` once it is established.
@@ -378,17 +405,17 @@ impl Session {
 
     /// Why an established session does not send all of its routes.
     pub fn limitation(&self) -> Option<Limitation> {
-        self.connection()?.limitation(&self.config, &self.routes)
+        self.working_connection()?.limitation(&self.config, &self.routes)
     }
 
     /// Whether the session is established and can send routes of this family.
     pub fn sends(&self, family: Family) -> bool {
-        self.connection().is_some_and(|connection| connection.sends(family))
+        self.working_connection().is_some_and(|connection| connection.sends(family))
     }
 
-    /// The number of prefixes announced on this connection.
+    /// The number of prefixes announced on this connection; zero unless the session is established.
     pub fn prefixes_sent(&self) -> usize {
-        self.connection().map_or(0, Connection::prefixes_sent)
+        self.working_connection().map_or(0, Connection::prefixes_sent)
     }
 
     /// The number of prefixes that the peer should have.
@@ -404,7 +431,7 @@ impl Session {
     pub fn needs_bfd(&self, is_running: bool) -> bool {
         if self.starts_bfd_first() {
             true
-        } else if self.state() == State::Established {
+        } else if self.is_established() {
             is_running || self.bfd_start.is_none()
         } else {
             is_running && self.error.as_ref().is_some_and(Error::is_path_failure)
@@ -416,7 +443,7 @@ impl Session {
     pub fn describe_problems(&self, bfd_problem: Option<String>, not_up: Option<NotUp>) -> Option<String> {
         // While BGP is down, BFD is down for the same reason, unless the router waits for BFD. It goes first only if the
         // settings or the router's packets show that.
-        let is_established = self.state() == State::Established;
+        let is_established = self.is_established();
         let not_up = not_up.filter(|_| is_established || self.starts_bfd_first());
         let is_cause = !is_established && (self.config.bfd_strict || not_up.is_some_and(|it| it.has_seen_router()));
         let not_up = not_up.map(|not_up| not_up.to_string());
@@ -440,10 +467,21 @@ impl Session {
         if let Link::Open { connection, .. } = &self.link { Some(connection) } else { None }
     }
 
+    /// The connection, unless the session counts as down.
+    fn working_connection(&self) -> Option<&Connection> {
+        if self.state() == State::Established { self.connection() } else { None }
+    }
+
+    /// Whether the connection is established, even if it is silent.
+    fn is_established(&self) -> bool {
+        self.connection().is_some_and(Connection::is_established)
+    }
+
     /// Applies an event to the open connection, if there is one, and then sends what the router lacks.
     fn drive(&mut self, now: Instant, event: impl FnOnce(&mut Connection, &mut Context<'_>) -> Result<(), Error>) {
         let Link::Open { connection, .. } = &mut self.link else { return };
-        let mut context = Context { config: &self.config, counters: &mut self.counters, now };
+        let mut context =
+            Context { config: &self.config, counters: &mut self.counters, first_offer: &mut self.first_offer, now };
         let is_opening = !connection.is_established();
         if let Err(error) = event(connection, &mut context) {
             return self.fail(error, now);
@@ -451,7 +489,7 @@ impl Session {
         connection.send_routes(&self.routes, &mut context);
         if connection.is_established() {
             self.was_established = true;
-            self.error = None;
+            self.error = connection.silence(&self.config, self.first_offer);
             self.turned_away = None;
             self.bfd_start =
                 if is_opening { Some(now + BFD_DELAY) } else { self.bfd_start.filter(|start| now < *start) };
@@ -461,19 +499,24 @@ impl Session {
     fn fail(&mut self, error: Error, now: Instant) {
         if matches!(&self.link, Link::Open { connection, since } if connection.is_established() && now >= *since + STABLE)
         {
-            self.failures = 0;
+            (self.failures, self.drops) = (0, 0);
         }
-        if let Link::Open { connection, since } = &self.link
-            && connection.offered_hold_time() != self.config.last_offer()
-        {
-            let age = connection.is_established().then(|| now - *since);
-            self.first_offer = self.first_offer.after_failure(&error, age);
+        if matches!(error, Error::HoldTimeRejected { next: Some(_), .. }) {
+            self.first_offer = FirstOffer::Refused;
         }
         let wait = self.wait_after(&error);
         self.failures = self.failures.saturating_add(1);
+        self.drops = self.drops.saturating_add(self.is_established().into());
         let first = self.turned_away.map_or(now, |(first, _)| first);
         self.turned_away = matches!(error, Error::ClosedEarly | Error::Rejected(_)).then_some((first, now));
-        self.close(error.notification(), Link::Idle { retry_at: now + wait });
+        let next = Link::Idle { retry_at: now + wait };
+        if matches!(error, Error::Unanswered(_)) {
+            // A NOTIFICATION could still reach a router that was frozen as a whole, and BIRD would turn the node away.
+            self.leave(next);
+            self.outputs.push_back(Output::Abort);
+        } else {
+            self.close(error.notification(), next);
+        }
         // After an error, routers close new connections for a while. That must not hide the error itself.
         let is_outdated = matches!(self.error, None | Some(Error::Connect(_) | Error::Lost(_) | Error::HeldLocally));
         if error != Error::ClosedEarly || is_outdated {
@@ -487,7 +530,7 @@ impl Session {
         if has_next_offer(error) {
             self.failures = 0;
         }
-        let back_off = RETRY.nth(self.failures);
+        let back_off = if self.is_established() { RECONNECT.nth(self.drops) } else { RETRY.nth(self.failures) };
         // A router needs a moment after the other speaker's exit or after its refusal of the first hold time, which must
         // not cost a whole `connectTime`.
         let follows_refusal = has_next_offer(error) || self.error.as_ref().is_some_and(has_next_offer);
@@ -501,17 +544,22 @@ impl Session {
     fn reset_for_new_settings(&mut self, now: Instant) {
         let retry_at = if self.config.bfd.is_some() { now + BFD_RESET_PAUSE } else { now };
         self.close(Some(Notification::new(message::CONFIGURATION_CHANGE)), Link::Idle { retry_at });
-        self.failures = 0;
+        (self.failures, self.drops) = (0, 0);
         self.error = None;
     }
 
-    fn close(&mut self, notification: Option<Notification>, next: Link) {
+    /// Changes to the `next` link, and returns the former one.
+    fn leave(&mut self, next: Link) -> Link {
         self.bfd_start = None;
         // The router may have ended the session because it already has the new settings.
         if let Some(config) = self.deferred.take() {
             self.adopt(config);
         }
-        match std::mem::replace(&mut self.link, next) {
+        std::mem::replace(&mut self.link, next)
+    }
+
+    fn close(&mut self, notification: Option<Notification>, next: Link) {
+        match self.leave(next) {
             Link::Open { connection, .. } => {
                 let mut last = connection.into_pending();
                 if let Some(notification) = notification {

@@ -18,6 +18,7 @@ use super::*;
 use crate::testing::epoch;
 
 mod hold_time;
+mod silence;
 mod staged;
 
 const NODE_ID: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 10);
@@ -363,7 +364,7 @@ fn daemon_on_loopback_gets_the_nodes_address_as_next_hop() {
 
 #[test]
 fn mute_router_is_left_at_hold_time_and_the_next_connection_gets_all_routes() {
-    let mut rig = Rig::established(config(), table(&hosts(0..3), Attributes::default()));
+    let mut rig = Rig::established(hold_time::with_hold_time(9), table(&hosts(0..3), Attributes::default()));
     for _ in 0..2 {
         assert_eq!((rig.wait(), rig.read()), (Duration::from_secs(3), keepalive()));
     }
@@ -397,7 +398,7 @@ fn router_that_stops_reading_gets_no_backlog_and_is_left() {
 #[test]
 fn received_routes_are_neither_kept_nor_sent_on() {
     let mut rig = Rig::established(config(), plain(&["198.51.100.7/32"]));
-    let before = rig.session.snapshot();
+    let before = rig.session.snapshot(rig.now);
     for index in 0..100_000_u32 {
         let path = [0, 0, 0, 14, 0x40, 1, 1, 0, 0x40, 2, 0, 0x40, 3, 4, 192, 0, 2, 1, 32];
         let update = message(2, &[&path[..], &(0x0a00_0000 + index).to_be_bytes()].concat());
@@ -406,7 +407,7 @@ fn received_routes_are_neither_kept_nor_sent_on() {
         rig.write(second);
     }
     assert_eq!(rig.session.counters().updates_received, 100_000);
-    assert_eq!(rig.session.snapshot(), before);
+    assert_eq!(rig.session.snapshot(rig.now), before);
 }
 
 #[test]
@@ -482,7 +483,7 @@ fn with_password(password: &str, digest: u8) -> PeerConfig {
 }
 
 fn snapshot_json(config: PeerConfig) -> serde_json::Value {
-    serde_json::to_value(Rig::established(config, plain(&[])).session.snapshot().unwrap()).unwrap()
+    serde_json::to_value(Rig::established(config, plain(&[])).session.snapshot(epoch()).unwrap()).unwrap()
 }
 
 fn state_after_handover(snapshot: &serde_json::Value, config: PeerConfig) -> State {
@@ -608,7 +609,7 @@ fn bfd_down_ends_the_connection_and_bfd_up_ends_the_wait() {
 fn rejected_connection_is_named_and_retried_ever_more_slowly() {
     let mut rig = Rig::new(config(), plain(&[]));
     rig.attempt();
-    for limit in [1, 2, 4, 8, 16, 30, 30].map(Duration::from_secs) {
+    for limit in [1, 2, 4, 5, 5, 5, 5].map(Duration::from_secs) {
         rig.session.handle_connected(local("192.0.2.10"), NODE_ID, rig.now);
         rig.write(&message(3, &[6, 5]));
         rig.closed_with();
@@ -741,7 +742,8 @@ fn resumed_session_finishes_partial_messages_and_withdraws_only_what_is_gone() {
     old.write(&keepalive()[..10]);
 
     let peer = Peer { stage: Default::default(), config: config(), routes: table(&hosts(1..4), Attributes::default()) };
-    let mut new = Rig { session: Session::resume(peer, old.session.snapshot().unwrap(), 2, old.now), now: old.now };
+    let mut new =
+        Rig { session: Session::resume(peer, old.session.snapshot(old.now).unwrap(), 2, old.now), now: old.now };
     assert_eq!(new.session.prefixes_sent(), 3);
     new.write(&keepalive()[10..]);
     assert_eq!(changes(&[started, new.read()].concat()), ([hosts(2..3), hosts(1..4)].concat(), hosts(0..1)));
@@ -753,7 +755,8 @@ fn resumed_session_with_other_settings_is_reset() {
     let old = Rig::established(config(), plain(&[]));
     let peer =
         Peer { stage: Default::default(), config: PeerConfig { local_asn: 64513, ..config() }, routes: plain(&[]) };
-    let mut new = Rig { session: Session::resume(peer, old.session.snapshot().unwrap(), 2, old.now), now: old.now };
+    let mut new =
+        Rig { session: Session::resume(peer, old.session.snapshot(old.now).unwrap(), 2, old.now), now: old.now };
     assert_eq!(new.closed_with(), Some((6, 6)));
 }
 

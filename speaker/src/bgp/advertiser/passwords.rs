@@ -145,6 +145,7 @@ impl PasswordGate {
 /// The previous settings of a peer whose password is missing. Settings without a password last only as long as their
 /// session is established.
 fn kept(name: &str, config: &PeerConfig, sessions: &[SessionReport]) -> Option<PeerConfig> {
-    let is_up = sessions.iter().any(|it| it.status.peer == config.name && it.status.state == SessionState::Established);
+    let session = sessions.iter().find(|session| session.status.peer == config.name);
+    let is_up = session.is_some_and(|session| session.is_silent || session.status.state == SessionState::Established);
     (config.password.is_some() || is_up).then(|| PeerConfig { name: name.to_owned(), ..config.clone() })
 }

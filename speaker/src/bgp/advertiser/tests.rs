@@ -60,7 +60,7 @@ impl World {
             ..Default::default()
         };
         let configuration = self.peer().map_or(0, |peer| peer.stage.configuration);
-        let report = |status| SessionReport { status, configuration, awaits_turn: false };
+        let report = |status| SessionReport { status, configuration, ..SessionReport::default() };
         self.speaker.bgp.sessions.send_replace(state.map(session).map(report).into_iter().collect());
         settle().await;
     }

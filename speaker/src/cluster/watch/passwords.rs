@@ -116,7 +116,8 @@ mod tests {
                 Peer { stage: Default::default(), config, routes: RouteTable::default() },
                 serde_json::from_value(snapshot).unwrap(),
             );
-            Session::resume(peer, snapshot, 1, std::time::Instant::now()).snapshot().is_some()
+            Session::resume(peer, snapshot, 1, std::time::Instant::now()).state()
+                == speaker_core::bgp::State::Established
         };
         let secret: SecretObject = serde_json::from_value(fixture(PREVIOUS_RELEASE, "passwords.json")).unwrap();
         assert!(continues(secret.passwords()["router"].clone()));

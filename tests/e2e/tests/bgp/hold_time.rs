@@ -1,18 +1,27 @@
 //! The hold time of a peer without timers, at routers without BFD.
 
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use e2e::faults::Fault;
+use e2e::faults::firewall::Firewall;
+use e2e::faults::{Fault, status};
 use e2e::harness::Test;
 use e2e::lab::Lab;
 use e2e::network::router::{Bird, Frr, Router};
+use jiff::Timestamp;
+use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::bgp::cluster::{Cluster, NODE_ADDRESSES, NODES, expect, frr, no_reset_since, peer, resets};
 
-pub(crate) const TESTS: &[(&str, Test)] =
-    &[("routers_drop_a_silent_node_after_9_s_unless_they_require_more @current-routers", default_hold_time)];
+pub(crate) const TESTS: &[(&str, Test)] = &[
+    ("routers_drop_a_silent_node_after_9_s_unless_they_require_more @current-routers", default_hold_time),
+    (
+        "long::bird_keeps_its_routes_through_a_pause_and_regains_them_after_a_power_cut @current-routers",
+        pause_and_power_cut,
+    ),
+];
 
 /// The hold time, and a margin for a busy machine.
 const DROPPED_WITHIN: Duration = Duration::from_secs(20);
@@ -67,4 +76,42 @@ fn default_hold_time(lab: &Lab) -> Result<()> {
     drop(frozen);
     plain_route(NODES)?;
     no_reset_since(&strict_frr.daemon, before.1)
+}
+
+fn pause_and_power_cut(lab: &Lab) -> Result<()> {
+    let cluster = Cluster::prepare(lab)?;
+    // BIRD's default wait after an error. With a password, the router cannot reset a connection that it has forgotten.
+    let configuration = bird(r#"password "secret";"#).replace("error wait time 1, 10;", "");
+    let router = Router::<Bird>::start(lab, 2, &configuration)?;
+    cluster.configure(json!({"bgpPeers": [peer("router", 2, json!({"holdTime": null, "password": "secret"}))]}))?;
+    let address = cluster.expose("web")?;
+    router.wait_route(&address, NODES)?;
+    let all_sessions = |field, words: &[&str]| {
+        NODES.iter().try_for_each(|node| cluster.wait_session((node, "router"), field, words).map(drop))
+    };
+
+    let (since, unknown) = (Timestamp::now(), status::unknown("the router forwards while its sessions count as down"));
+    router.daemon.process().signal(Signal::SIGSTOP)?;
+    all_sessions("lastError", &["the connection stays open"])?;
+    all_sessions("state", &["Idle"])?;
+    // This outlasts the send hold time of the negotiated hold time, and TCP's user timeout.
+    sleep(Duration::from_secs(20));
+    router.daemon.process().signal(Signal::SIGCONT)?;
+    all_sessions("state", &["Established"])?;
+    let changes = router.route_changes(&address, since)?;
+    ensure!(changes.is_empty(), "the pause changed the route: {changes:?}");
+
+    // A router without power sends no FIN.
+    let silence = |node: &&str| Firewall::drop_segments(&lab.node(node)?.netns()?, 179);
+    let cut = NODES.iter().map(silence).collect::<Result<Vec<_>>>()?;
+    drop(router);
+    let router = Router::<Bird>::start(lab, 2, &configuration)?;
+    drop(cut);
+    let back = Instant::now();
+    router.wait_route(&address, NODES)?;
+    drop(unknown);
+    let took = back.elapsed();
+    lab.log(format_args!("BIRD had its routes {took:.1?} after its return"));
+    ensure!(took < Duration::from_secs(15), "the guarantees allow 15 s, and the routes took {took:?}");
+    Ok(())
 }

@@ -26,7 +26,7 @@ impl Process {
         if self.peering.is_none() && !self.is_superseded {
             let inherited = around.predecessor.as_mut().and_then(|old| {
                 old.is_superseded = true;
-                old.peering.take()?.session.snapshot()
+                old.peering.take()?.session.snapshot(around.cluster.now)
             });
 
             let (seed, now) = (around.network.random.random(), around.cluster.now);
@@ -53,12 +53,15 @@ impl Process {
     pub(super) fn check_session(&mut self, cluster: &mut Cluster) {
         let Some(peering) = &mut self.peering else { return };
         let has_bfd = cluster.layout.has_bfd;
-        let is_established = peering.session.state() == State::Established;
+        let state = peering.session.state();
+        let is_established = matches!(state, State::Established | State::Silent);
 
         if cluster.nodes[self.node].is_unplugged {
             let since = *peering.unplugged_since.get_or_insert(cluster.now);
             if has_bfd && is_established && since + router::BFD_DETECTION_TIME <= cluster.now {
                 self.drive_session(cluster, Session::handle_bfd_down);
+            } else if state == State::Silent {
+                self.drive_session(cluster, |session, now| session.handle_unacknowledged(now - since, now));
             }
         } else if is_established && !cluster.router.has_connection(self.node) {
             self.drive_session(cluster, |session, now| session.handle_closed("connection reset", now));
@@ -76,8 +79,8 @@ impl Process {
         loop {
             match session.poll_output() {
                 Some(Output::Connect) => connect(session, self.node, cluster),
-                Some(Output::Close(_)) if is_connected => cluster.router.close(self.node),
-                Some(Output::Close(_)) => {}
+                Some(Output::Close(_) | Output::Abort) if is_connected => cluster.router.close(self.node),
+                Some(Output::Close(_) | Output::Abort) => {}
                 None if is_connected && cluster.router.has_connection(self.node) && !session.pending().is_empty() => {
                     let reply = cluster.router.receive(self.node, session.pending());
                     session.handle_sent(session.pending().len(), now);

@@ -1,28 +1,28 @@
-//! The hold time of a peer without timers, in new connections and in handovers from and to release 0.8.0.
+//! The hold time of a peer without timers, in new connections and in handovers from and to release 0.9.0.
 
 use serde_json::{Value, json};
 
 use super::*;
 
-const SECOND: Duration = Duration::from_secs(1);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
 
-fn with_hold_time(seconds: u64) -> PeerConfig {
+pub(super) fn with_hold_time(seconds: u64) -> PeerConfig {
     PeerConfig { hold_time: Duration::from_secs(seconds), first_hold_time: None, ..config() }
 }
 
-fn peer(config: PeerConfig, must_wait: bool) -> Peer {
+pub(super) fn peer(config: PeerConfig, must_wait: bool) -> Peer {
     Peer { config, routes: plain(&[]), stage: Stage { configuration: 2, must_wait } }
 }
 
 impl Rig {
     /// Opens the next connection, and returns the hold time in our OPEN.
-    fn offer(&mut self) -> u16 {
+    pub(super) fn offer(&mut self) -> u16 {
         let [BgpMessage::Open(open)] = &decode(&self.connect(local("192.0.2.10")))[..] else { panic!("not an OPEN") };
         open.hold_time()
     }
 
     /// Answers as a router with FRR's traditional hold time of 180 s.
-    fn accept(&mut self) {
+    pub(super) fn accept(&mut self) {
         let mut open = open(&[IPV4, AS_64500]);
         open[23] = 180;
         self.write(&[open, keepalive()].concat());
@@ -41,9 +41,9 @@ impl Rig {
     }
 
     /// Returns how long the session outlives a silent router.
-    fn expire(&mut self) -> Duration {
+    pub(super) fn expire(&mut self) -> Duration {
         let start = self.now;
-        while self.session.state() == State::Established {
+        while matches!(self.session.state(), State::Established | State::Silent) {
             self.wait();
             self.read();
         }
@@ -51,28 +51,28 @@ impl Rig {
         self.now - start
     }
 
-    fn snapshot(&self) -> Value {
-        serde_json::to_value(self.session.snapshot().unwrap()).unwrap()
+    pub(super) fn snapshot(&self) -> Value {
+        serde_json::to_value(self.session.snapshot(self.now).unwrap()).unwrap()
     }
 
-    fn resumed(snapshot: &Value, peer: Peer) -> Self {
+    pub(super) fn resumed(snapshot: &Value, peer: Peer) -> Self {
         let snapshot = serde_json::from_str(&snapshot.to_string()).unwrap();
-        let now = epoch();
+        let now = epoch() + 1000 * SECOND;
         let mut rig = Self { session: Session::resume(peer, snapshot, 1, now), now };
         rig.read();
         rig
     }
 }
 
-fn accepted(config: PeerConfig) -> Rig {
+pub(super) fn accepted(config: PeerConfig) -> Rig {
     let mut rig = Rig::new(config, plain(&[]));
     rig.offer();
     rig.accept();
     rig
 }
 
-/// The session of [`config`] with a router that offers 180 s, in the form of release 0.8.0.
-fn snapshot_of_0_8() -> Value {
+/// The session of [`config`] with a router that offers 180 s, in the form of release 0.9.0.
+fn snapshot_of_0_9() -> Value {
     json!({
         "fingerprint": crate::hash::fnv1a(SETTINGS.as_bytes()),
         "settings": {
@@ -80,11 +80,13 @@ fn snapshot_of_0_8() -> Value {
             "port": 179, "source_address": null, "router_id": null, "hold_time": {"secs": 90, "nanos": 0},
             "keepalive_time": null, "connect_time": null, "bfd": null, "bfd_multihop": null, "bfd_strict": false,
             "graceful_restart": false, "multihop": false, "ttl_security": null, "vrf": null, "dual_stack": false,
+            "first_hold_time": {"secs": 9, "nanos": 0},
         },
+        "offered_hold_time": 9, "first_offer": "NotRefused",
         "offer": {"router_id": "192.0.2.10", "over": Family::V4, "restarted": true, "capabilities": true},
         "local": local("192.0.2.10"),
         "router": {
-            "asn": 64500, "hold_time": 180, "router_id": "192.0.2.1", "families": [Family::V4], "four_byte_asn": true,
+            "asn": 64500, "hold_time": 9, "router_id": "192.0.2.1", "families": [Family::V4], "four_byte_asn": true,
             "extended_next_hop": false,
         },
         "sent": [], "inbox": [], "outbox": [],
@@ -97,7 +99,7 @@ fn peer_without_timers_offers_nine_seconds_and_keeps_them_alive() {
     assert_eq!((rig.offer(), rig.session.hold_time()), (9, None));
     rig.accept();
     assert_eq!((rig.session.hold_time(), rig.wait(), rig.read()), (Some(9), 3 * SECOND, keepalive()));
-    assert_eq!(rig.expire(), 6 * SECOND);
+    assert_eq!(rig.expire(), 87 * SECOND);
     assert_eq!(rig.offer(), 9);
 }
 
@@ -175,41 +177,44 @@ fn router_that_dies_repeatedly_keeps_nine_seconds() {
 }
 
 #[test]
-fn session_of_release_0_8_keeps_its_timers_until_its_next_connection() {
+fn router_whose_keepalives_are_too_slow_counts_as_up_from_its_second_silence() {
+    let mut rig = accepted(config());
+    for state in [State::Silent, State::Established, State::Established] {
+        rig.pass(30 * SECOND);
+        assert_eq!(rig.session.state(), state);
+        rig.write(&keepalive());
+    }
+    rig.lose_connection();
+    assert_eq!(rig.offer(), 90);
+}
+
+#[test]
+fn session_of_release_0_9_continues_and_outlasts_a_pause() {
     for must_wait in [false, true] {
-        let mut rig = Rig::resumed(&snapshot_of_0_8(), peer(config(), must_wait));
+        let mut rig = Rig::resumed(&snapshot_of_0_9(), peer(config(), must_wait));
         // The next speaker of this release continues it as well.
         for _ in 0..2 {
             rig.session.handle_peer(peer(config(), must_wait), rig.now);
             assert_eq!((rig.session.poll_output(), rig.session.awaits_turn()), (None, false));
             rig = Rig::resumed(&rig.snapshot(), peer(config(), must_wait));
         }
-        assert_eq!((rig.session.hold_time(), rig.expire()), (Some(90), 90 * SECOND));
+        assert_eq!((rig.session.hold_time(), rig.expire()), (Some(9), 90 * SECOND));
         assert_eq!(rig.offer(), 9);
     }
 }
 
 #[test]
-fn upgrade_together_with_a_hold_time_of_ninety_seconds_resets_nothing() {
-    let mut rig = Rig::resumed(&snapshot_of_0_8(), peer(with_hold_time(90), false));
-    assert_eq!((rig.session.poll_output(), rig.session.hold_time()), (None, Some(90)));
+fn upgrade_together_with_a_hold_time_of_nine_seconds_resets_nothing() {
+    let mut rig = Rig::resumed(&snapshot_of_0_9(), peer(with_hold_time(9), false));
+    assert_eq!((rig.session.poll_output(), rig.session.hold_time()), (None, Some(9)));
 }
 
-/// Release 0.8.0 compares the fingerprint, and runs its timers by the lower of its own 90 s and the router's hold time.
+/// Release 0.9.0 ignores a field that it does not know.
 #[test]
-fn rollback_to_release_0_8_keeps_the_session_and_its_keepalives() {
-    let (snapshot, known) = (accepted(config()).snapshot(), snapshot_of_0_8());
-    assert_eq!((&snapshot["fingerprint"], &snapshot["router"]["hold_time"]), (&known["fingerprint"], &json!(9)));
-    for part in ["settings", "offer"] {
-        for (field, value) in known[part].as_object().unwrap() {
-            assert_eq!(&snapshot[part][field], value, "{part}.{field}");
-        }
-    }
-
-    let mut returned = known;
-    returned["router"] = snapshot["router"].clone();
-    let mut rig = Rig::resumed(&returned, peer(config(), false));
-    assert_eq!((rig.session.poll_output(), rig.wait()), (None, 3 * SECOND));
+fn rollback_to_release_0_9_gets_its_own_form_and_one_more_field() {
+    let mut snapshot = accepted(config()).snapshot();
+    assert!(snapshot.as_object_mut().unwrap().remove("silent_for").is_some());
+    assert_eq!(snapshot, snapshot_of_0_9());
 }
 
 #[test]

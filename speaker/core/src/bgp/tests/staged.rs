@@ -46,7 +46,7 @@ fn waiting_session_survives_handovers_and_a_revert() {
     for new in edits() {
         let mut rig = waiting_for(&new);
         for _ in 0..2 {
-            let snapshot = serde_json::to_string(&rig.session.snapshot()).unwrap();
+            let snapshot = serde_json::to_string(&rig.session.snapshot(rig.now)).unwrap();
             rig.session =
                 Session::resume(peer(new.clone(), true), serde_json::from_str(&snapshot).unwrap(), 2, rig.now);
             assert!(rig.session.awaits_turn());

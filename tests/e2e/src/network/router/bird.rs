@@ -16,7 +16,7 @@ use crate::wait::{DEFAULT_TIMEOUT, until};
 pub struct Bird {
     site: Arc<Site>,
     socket: PathBuf,
-    _process: Process,
+    process: Process,
 }
 
 impl Daemon for Bird {
@@ -27,13 +27,19 @@ impl Daemon for Bird {
         let socket = PathBuf::from(format!("/run/{}.ctl", netns.name()));
         let mut command = daemon::command(site, netns, "bird");
         let process = site.spawn(&name, command.args(["-f", "-c"]).arg(&file).arg("-s").arg(&socket))?;
-        let bird = Self { site: Arc::clone(site), socket, _process: process };
+        let bird = Self { site: Arc::clone(site), socket, process };
         until(&format!("{name} to listen"), DEFAULT_TIMEOUT, || bird.run("show status"))?;
         Ok(bird)
     }
 }
 
 impl Bird {
+    /// The daemon's process.
+    #[must_use]
+    pub fn process(&self) -> &Process {
+        &self.process
+    }
+
     /// Runs a command of `birdc` and returns its output.
     ///
     /// # Errors
