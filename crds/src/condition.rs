@@ -282,6 +282,9 @@ pub fn get(conditions: &[Condition], type_: ConditionType) -> Option<&Condition>
     conditions.iter().find(|c| c.type_ == type_.as_str())
 }
 
+/// The maximum length of a condition's message, in bytes. The API allows 32 KiB.
+const LONGEST_MESSAGE: usize = 16_384;
+
 /// Builds a condition for [`set`], which fills in the transition time.
 #[must_use]
 pub fn condition(type_: ConditionType, status: bool, reason: &str, message: impl Into<String>) -> Condition {
@@ -289,7 +292,7 @@ pub fn condition(type_: ConditionType, status: bool, reason: &str, message: impl
         type_: type_.as_str().to_owned(),
         status: if status { "True" } else { "False" }.to_owned(),
         reason: reason.to_owned(),
-        message: message.into(),
+        message: crate::quote::message(&message.into(), LONGEST_MESSAGE),
         observed_generation: None,
         last_transition_time: Time(Timestamp::UNIX_EPOCH),
     }

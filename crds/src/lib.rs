@@ -20,6 +20,7 @@ pub mod ip_address_pool;
 pub mod l2_advertisement;
 pub mod metallb;
 pub mod names;
+pub mod quote;
 pub mod range;
 pub mod reachability;
 pub mod resolve;

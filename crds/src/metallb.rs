@@ -124,6 +124,7 @@ impl Source {
     /// Names an entry as the user has written it. kubectl accepts the name of an object in this form.
     #[must_use]
     pub fn title(&self, kind: &str, name: &str) -> String {
+        let name = crate::quote::name(name);
         match self {
             Self::Object { .. } => format!("{kind}.{GROUP} {name}"),
             Self::ConfigMap(config_map) => format!("{kind} {name} in ConfigMap {config_map}"),

@@ -8,20 +8,22 @@ use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 
+use crate::quote::quoted;
+
 /// Why a text is not a range. Every variant contains the text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
     /// The text is not a CIDR, a range or an address.
-    #[error("{0:?} is neither a CIDR (192.0.2.0/26), nor a range (192.0.2.10-192.0.2.20), nor an address")]
+    #[error("{} is neither a CIDR (192.0.2.0/26), nor a range (192.0.2.10-192.0.2.20), nor an address", quoted(.0))]
     Malformed(String),
     /// An IPv4 address has a leading zero.
-    #[error("{0:?} has a leading zero, which some programs read as octal; remove the zero")]
+    #[error("{} has a leading zero, which some programs read as octal; remove the zero", quoted(.0))]
     LeadingZero(String),
     /// The text has both a hyphen and a prefix length.
-    #[error("{0:?} is a range with a prefix length; write either the range or a CIDR")]
+    #[error("{} is a range with a prefix length; write either the range or a CIDR", quoted(.0))]
     RangeWithPrefix(String),
     /// The ends are in the wrong order.
-    #[error("in {text:?} the first address is after the last; write {last}-{first}")]
+    #[error("in {} the first address is after the last; write {last}-{first}", quoted(.text))]
     FirstAfterLast {
         /// The text.
         text: String,
@@ -31,7 +33,7 @@ pub enum ParseError {
         last: IpAddr,
     },
     /// One end is IPv4 and the other is IPv6.
-    #[error("{0:?} begins with one family and ends with the other; write one range for IPv4 and one for IPv6")]
+    #[error("{} begins with one family and ends with the other; write one range for IPv4 and one for IPv6", quoted(.0))]
     MixedFamilies(String),
 }
 

@@ -426,7 +426,7 @@ spec:
                       description: "Starts BFD before BGP, for a router that accepts BGP only once BFD is up. Default: false."
                       type: boolean
                     connectTime:
-                      description: "The time between connection attempts, in whole seconds from `1s` to `65535s`. Default: 1 s, doubling up to 30 s."
+                      description: "The time between connection attempts, in whole seconds from `1s` to `65535s`. Default: 1 s, doubling up to 5 s."
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -463,7 +463,7 @@ spec:
                       description: "Asks the router to keep the routes for up to 120 s after a speaker crashes (RFC 4724). Default: false."
                       type: boolean
                     holdTime:
-                      description: "The hold time that the speaker offers: `3s` or more, or `0s` for no keepalives. Default: three times `keepaliveTime` if that is set, otherwise `9s`, or `90s` if the router refuses that."
+                      description: "The hold time that the speaker offers: `3s` or more, or `0s` for no keepalives. Default: three times `keepaliveTime` if that is set, otherwise `9s`, or `90s` if the router refuses that. Without either field, the speaker also outlasts a router's pause of up to 90 s."
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:

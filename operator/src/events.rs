@@ -53,11 +53,7 @@ impl Recorder {
         (reason, action): (&str, &str),
         message: impl Into<String>,
     ) {
-        let mut note: String = message.into();
-        if note.len() > 1_024 {
-            // The end of a message has its fix, such as the ID to approve.
-            note.replace_range(note.floor_char_boundary(800)..note.ceil_char_boundary(note.len() - 220), "…");
-        }
+        let note = crds::quote::message(&message.into(), 1_024);
         let event =
             Event { type_, reason: reason.to_owned(), note: Some(note), action: action.to_owned(), secondary: None };
         if self.queue.try_send(Entry::Publish(Box::new((event, object)))).is_err() {

@@ -43,8 +43,14 @@ impl Holders {
 
     /// The holders in the pools that the allocator's message names.
     fn of_pools_in(&self, message: &str) -> String {
-        let words = Vec::from_iter(message.split([' ', ',', ';', ':', '(', ')']));
-        let is_named = |name: &String| words.contains(&name.as_str());
+        // A name can have spaces, so `pool Home LAN has` does not name the pool `Home`.
+        let longest_at = |text: &str| {
+            let names = self.pools.iter().map(|(name, _)| name);
+            names.filter(|name| text.starts_with(&format!("{name} "))).max_by_key(|name| name.len())
+        };
+        let mentions = message.match_indices("pool ").map(|(at, word)| &message[at + word.len()..]);
+        let named = Vec::from_iter(mentions.filter_map(longest_at));
+        let is_named = |name: &String| named.contains(&name);
         let names_any = self.pools.iter().any(|(name, _)| is_named(name));
         let pools = self.pools.iter().filter(|(name, _)| !names_any || is_named(name));
         first_of(BTreeSet::from_iter(pools.flat_map(|(_, holders)| holders)), NAMED_HOLDERS)

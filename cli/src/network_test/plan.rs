@@ -15,6 +15,7 @@ use ipnet::IpNet;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use operator_core::address::input::view::NodeView;
+use operator_core::address::pool_name;
 use operator_core::address::{Announcements, Family, Ledger, ServiceFacts, ServiceKey, ServicePort};
 use operator_core::reach::{self, Announcers, Reach, SpeakerNodes};
 use operator_core::simulation::{Inputs, Simulation};
@@ -194,7 +195,8 @@ fn pools<'a>(content: &'a Content, chosen: &[String]) -> anyhow::Result<Vec<&'a 
     };
     let mut pools = Vec::from_iter(content.pools.iter().filter(is_announced));
     ensure!(!pools.is_empty(), "no pool is announced, so there is nothing to test; add one to the stack");
-    for name in chosen {
+    let chosen = Vec::from_iter(chosen.iter().map(|name| pool_name::served(name).into_owned()));
+    for name in &chosen {
         let names = || list(pools.iter().map(|pool| &pool.name));
         ensure!(
             pools.iter().any(|pool| pool.name == *name),
@@ -255,7 +257,7 @@ fn subnets(nodes: &[reach::Node]) -> BTreeSet<IpNet> {
 
 /// A name that is the same in each run, so that the Service gets its retained address back.
 fn service_name(pool: &str, family: Family) -> String {
-    let is_valid = pool.len() <= 40 && !pool.contains('.');
+    let is_valid = pool.len() <= 40 && !pool.contains('.') && crds::names::is_object_name(pool);
     let digest = || String::from_iter(Sha256::digest(pool).iter().take(4).map(|byte| format!("{byte:02x}")));
     format!("{NAME}-{}-{}", if is_valid { pool.to_owned() } else { digest() }, family.as_str().to_lowercase())
 }
@@ -394,9 +396,11 @@ mod tests {
     #[test]
     fn every_pool_gives_a_valid_and_distinct_name() {
         assert_eq!(service_name("lan", Family::V6), "lbstack-test-lan-ipv6");
-        let names =
-            ["a.b", "a-b", &"x".repeat(40), &"x".repeat(41), &"x".repeat(253)].map(|it| service_name(it, Family::V4));
-        assert!(names.iter().all(|name| format!("{name}-12").len() <= 63 && !name.contains('.')), "{names:?}");
-        assert_eq!(BTreeSet::from(names).len(), 5);
+        let long = [40, 41, 253].map(|length| "x".repeat(length));
+        let odd = ["a.b", "a-b", "A-b", "a_b", "a b", "a/b", "-a", "..", "Büro", "LAN", "lan"];
+        let names = Vec::from_iter(long.iter().map(String::as_str).chain(odd).map(|it| service_name(it, Family::V4)));
+        let is_valid = |name: &str| name.len() <= 63 && !name.contains('.') && crds::names::is_object_name(name);
+        assert!(names.iter().all(|name| is_valid(&format!("{name}-12"))), "{names:?}");
+        assert_eq!(BTreeSet::from_iter(&names).len(), names.len());
     }
 }

@@ -1,5 +1,7 @@
 //! MetalLB's objects in a repository, with and without `metallbObjects`.
 
+use serde_json::json;
+
 use crate::support::{read, repository};
 use crate::{Checkout, lbstack, service};
 
@@ -92,4 +94,42 @@ fn convert_names_a_pool_that_goes_with_a_helm_release() {
         metadata: {name: lan, namespace: metallb-system, annotations: {meta.helm.sh/release-name: network}}}";
     let clone = Checkout::with(&[("pool.yaml", pool)]);
     clone.run("convert .").expect(0, &["IPAddressPool lan", "belongs to the Helm release network"]);
+}
+
+#[test]
+fn pool_of_any_name_in_the_legacy_config_map_is_validated_planned_and_converted() {
+    let long = "Long name ".repeat(40);
+    for name in ["Home LAN", "LAN", "a/b", "Office, 2nd floor", "\"Büro\"", "..", "holders", "apiServer", &long] {
+        let config_map = |range: &str| {
+            let config = json!({"address-pools": [{"name": name, "protocol": "layer2", "addresses": [range]}]});
+            let metadata = json!({"name": "config", "namespace": "metallb-system"});
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"config": config.to_string()}})
+        };
+        let web = json!({
+            "apiVersion": "v1", "kind": "Service", "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]},
+            "metadata": {"name": "web", "namespace": "web", "annotations": {"metallb.universe.tf/address-pool": name}},
+        });
+        let clone = serving(&config_map("192.0.2.0/28").to_string());
+        clone.write("web.yaml", &web.to_string());
+        clone.commit();
+        clone.run("validate .").expect(0, &["Valid"]).hides("no address");
+        clone.run("convert config.yaml").expect(0, &["192.0.2.0/28"]);
+        clone.write("config.yaml", &config_map("192.0.2.0/27").to_string());
+        clone.run("plan --offline").expect(0, &["Safe"]);
+    }
+}
+
+#[test]
+fn validate_and_plan_refuse_what_exceeds_the_operators_limits() {
+    let pool = |range| {
+        format!(
+            "{{apiVersion: metallb.io/v1beta1, kind: IPAddressPool,
+        metadata: {{name: lan, namespace: metallb-system}}, spec: {{addresses: [{range}], avoidBuggyIPs: true}}}}"
+        )
+    };
+    let clone = serving(&pool("16.0.0.0/24"));
+    clone.write("config.yaml", &pool("16.0.0.0/4"));
+    for command in ["validate .", "plan --offline"] {
+        clone.run(command).expect(1, &["spec.addresses", "1048576 /24 networks", "the limit is 262144"]);
+    }
 }

@@ -108,6 +108,19 @@ impl AddressRange {
         ranges
     }
 
+    /// The ranges of a [union](Self::union) that overlap `range`, found by binary search.
+    #[must_use]
+    pub fn overlapping<'a>(union: &'a [Self], range: &Self) -> &'a [Self] {
+        let rest = &union[union.partition_point(|other| other.last < range.first)..];
+        &rest[..rest.partition_point(|other| other.first <= range.last)]
+    }
+
+    /// Whether a [union](Self::union) contains the address.
+    #[must_use]
+    pub fn any_contains(union: &[Self], address: IpAddr) -> bool {
+        !Self::overlapping(union, &address.into()).is_empty()
+    }
+
     /// The addresses of `ranges` that `others` lack, in ascending order.
     #[must_use]
     pub fn difference(ranges: &[Self], others: &[Self]) -> Vec<Self> {

@@ -22,7 +22,7 @@ impl Eq for Pattern {}
 
 /// A pattern that does not compile.
 #[derive(Debug, thiserror::Error)]
-#[error("is not a regular expression: {cause}; correct it (a plain name is ^name$)")]
+#[error("is not a regular expression: {}; correct it (a plain name is ^name$)", last_line(.cause))]
 #[non_exhaustive]
 pub struct PatternError {
     /// The position of the pattern in its list.
@@ -30,6 +30,11 @@ pub struct PatternError {
     /// The pattern as written.
     pub pattern: String,
     cause: regex::Error,
+}
+
+/// The library's earlier lines repeat the pattern.
+fn last_line(error: &regex::Error) -> String {
+    error.to_string().lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
 }
 
 /// How the interfaces of a node were selected.

@@ -11,6 +11,7 @@
 pub mod allocator;
 pub mod input;
 pub mod map;
+pub mod pool_name;
 pub mod registry;
 pub mod status;
 

@@ -6,12 +6,14 @@
 //! 4. [`status`] reports the result, and whether the load balancer works.
 //!
 //! All steps use the [`object`] identities and the validation [`error`]. [`key_names`] adapts messages to the user's file.
+//! The first two steps refuse what exceeds the `limits`.
 
 pub mod children;
 pub mod configuration;
 pub mod error;
 pub mod input;
 pub mod key_names;
+mod limits;
 pub mod object;
 pub mod rollout;
 pub mod status;

@@ -123,6 +123,7 @@ fn name_taken(id: &ObjectId, owner: Option<&str>) -> ValidationError {
 }
 
 fn refused(id: &ObjectId, error: &WriteError) -> ValidationError {
+    let error = crds::quote::within(&error.to_string());
     let why = format!(
         "the API server rejected the generated object ({error}); correct the stack field that it comes from, or the \
          policy that forbids it"

@@ -51,7 +51,10 @@ impl WriteError {
     pub(crate) fn violations(&self) -> Option<String> {
         let status = self.answer().filter(|it| it.code == 422)?;
         let causes = status.details.iter().flat_map(|details| &details.causes);
-        Some(Vec::from_iter(causes.map(|cause| format!("{}: {}", cause.field, cause.message))).join("; "))
+        Some(
+            Vec::from_iter(causes.map(|cause| format!("{}: {}", cause.field, crds::quote::within(&cause.message))))
+                .join("; "),
+        )
     }
 
     /// Whether the object or its kind does not exist.

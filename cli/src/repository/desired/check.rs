@@ -130,5 +130,8 @@ fn locate(object: &Object, error: &ValidationError) -> Finding {
     // Further lines quote the input.
     let why = error.why.lines().next().unwrap_or_default();
     let is_shown = !error.value.is_empty() && !is_secret(&error.field);
-    object.error(&error.field, if is_shown { format!("{:?}: {why}", error.value) } else { why.to_owned() })
+    object.error(
+        &error.field,
+        if is_shown { format!("{}: {why}", crds::quote::quoted(&error.value)) } else { why.to_owned() },
+    )
 }

@@ -8,7 +8,7 @@ use crds::resolve;
 
 use crate::address::{AddressRange, ServiceKey, is_buggy};
 
-/// The parsed ranges of a pool.
+/// The parsed ranges of a pool. Each list is a union.
 #[derive(Debug)]
 pub(crate) struct Ranges {
     listed: Vec<AddressRange>,
@@ -20,7 +20,7 @@ pub(crate) struct Ranges {
 
 impl Ranges {
     pub(crate) fn of(pool: &AcceptedPool) -> Self {
-        let read = |texts| resolve::ranges(texts).collect();
+        let read = |texts| AddressRange::union(&Vec::from_iter(resolve::ranges(texts)));
         Self {
             listed: read(&pool.spec.addresses),
             excluded: read(&pool.spec.exclude),
@@ -31,13 +31,14 @@ impl Ranges {
     }
 
     pub(crate) fn offers(&self, address: IpAddr) -> bool {
-        self.listed.iter().any(|r| r.contains(address))
-            && !self.excluded.iter().chain(&self.draining_node_addresses).any(|r| r.contains(address))
+        AddressRange::any_contains(&self.listed, address)
+            && !AddressRange::any_contains(&self.excluded, address)
+            && !AddressRange::any_contains(&self.draining_node_addresses, address)
             && !(self.avoids_buggy && is_buggy(address))
     }
 
     pub(crate) fn drains(&self, address: IpAddr) -> bool {
-        self.draining.iter().any(|range| range.contains(address))
+        AddressRange::any_contains(&self.draining, address)
     }
 
     pub(crate) fn held(&self, holders: &BTreeMap<IpAddr, Vec<ServiceKey>>) -> impl Iterator<Item = IpAddr> {

@@ -2,6 +2,8 @@ use super::*;
 use crate::testing::epoch;
 use serde_json::json;
 
+mod quoting;
+
 fn service(name: &str) -> ServiceFacts {
     ServiceFacts { key: ServiceKey::new("web", name), load_balancer: true, ..ServiceFacts::default() }
 }

@@ -10,12 +10,13 @@ pub mod missing;
 pub mod preemption;
 mod profile;
 
-use self::accept::{AcceptInput, Accepted, DirectResult, StackPart, accept};
+use self::accept::{AcceptInput, Accepted, DirectResult, StackPart, accept, largest_field};
 use self::metallb::{Lost, Served};
 use super::error::ValidationError;
 use super::input::manifests::{Manifests, Stack, direct_objects, documents, is_written_by_user};
 use super::input::password::Passwords;
 use super::input::values::merge;
+use super::limits::Measure;
 use super::object::Kind;
 use crate::address::Holdings;
 use crate::address::input::notation;
@@ -23,6 +24,7 @@ use crate::json;
 use crds::LoadBalancerStackSpec;
 use crds::condition::Reason;
 use crds::configuration::{Configuration, Content, Origin};
+use std::collections::BTreeSet;
 
 /// The namespace in the install manifests.
 const DEFAULT_NAMESPACE: &str = "lbstack-system";
@@ -89,6 +91,21 @@ impl Evaluation {
         self.errors.push(error);
         self.direct.retain(|result| result.error.is_some());
         self.passwords.clear();
+    }
+
+    /// Keeps the active configuration if the new one does not fit its ConfigMap. It can be much larger than what users
+    /// wrote, because each advertisement lists its pools. Without a stack, only the direct objects can show the error.
+    fn hold_if_too_large(&mut self, stack: Option<&Stack>, active: Option<&Content>) {
+        let Some(content) = &self.content else { return };
+        let Some(why) = Measure::Bytes.excess(active::stored_bytes(content)) else { return };
+        let error = |object: String, field: &str| {
+            ValidationError::new(object, field, Reason::InvalidValue, &why).between_objects()
+        };
+        let of_stack = error(stack.map(Stack::title).unwrap_or_default(), &largest_field(content));
+        for result in self.direct.iter_mut().filter(|_| stack.is_none()) {
+            result.error.get_or_insert_with(|| error(format!("{} {}", result.kind, result.name), "spec"));
+        }
+        self.hold(active, of_stack);
     }
 }
 
@@ -158,7 +175,10 @@ fn evaluate_once(
         StackPresence::Gone => has_direct,
     };
     let content = is_wanted.then_some(accepted.content);
-    Evaluation { spec, content, errors, warnings, direct: accepted.direct, passwords: accepted.passwords, metallb }
+    let Accepted { direct, passwords, .. } = accepted;
+    let mut evaluation = Evaluation { spec, content, errors, warnings, direct, passwords, metallb };
+    evaluation.hold_if_too_large(presence.stack(), active.map(|active| &active.content));
+    evaluation
 }
 
 /// The result of [`accept_all`].
@@ -178,10 +198,12 @@ fn accept_all(
     let of_stack = |kind, name: &str| is_of_stack(part, present, kind, name);
     let mut direct = direct_objects(manifests, of_stack);
     // Only the aliases of a Community must be unique, and not its name.
-    let is_taken = |kind, name: &str| {
-        let is_namesake = |object: &_| json::name(object) == name && is_written_by_user(kind, object, of_stack);
-        kind != Kind::Community && (of_stack(kind, name) || manifests.of_kind(kind).any(is_namesake))
-    };
+    let mut own = BTreeSet::new();
+    for kind in Kind::CONFIGURATION {
+        let written = manifests.of_kind(kind).filter(|object| is_written_by_user(kind, object, of_stack));
+        own.extend(written.map(|object| (kind, json::name(object))));
+    }
+    let is_taken = |kind, name: &str| kind != Kind::Community && (of_stack(kind, name) || own.contains(&(kind, name)));
     let served = serves_metallb(part, present)
         .then(|| Served::add(&mut direct, (&manifests.metallb(), present), lost, is_taken));
 
@@ -238,12 +260,16 @@ fn merged(
     stack.spec.as_ref().map_err(Clone::clone)?;
     // Merge the raw spec: an empty list in it overrides the values, but the typed form would omit it.
     let documents = documents(manifests, stack)?;
+    if let Some(why) = Measure::BytesOfValues.excess(documents.iter().map(|document| document.yaml.len()).sum()) {
+        return Err(Box::new(ValidationError::new(stack.title(), "spec.valuesFrom", Reason::InvalidValue, why)));
+    }
     let mut spec = merge(&stack.title(), &stack.object["spec"], &documents)?;
     profile::resolve(&mut spec);
     // The API server refuses leading zeros in a stack, but 0.1.0 accepted them in values.
     for pool in spec.pools.iter_mut().filter(|_| !documents.is_empty()) {
         let found = notation::remove_leading_zeros(&mut pool.spec);
-        warnings.extend(found.into_iter().map(|warning| format!("pool {} in valuesFrom: {warning}", pool.name)));
+        let name = crds::quote::name(&pool.name);
+        warnings.extend(found.into_iter().map(|warning| format!("pool {name} in valuesFrom: {warning}")));
     }
     let names_image = spec.speakers.as_ref().is_some_and(|speakers| speakers.image.is_some());
     if settings.needs_image && !names_image { Err(Box::new(no_image(stack))) } else { Ok(spec) }

@@ -1,8 +1,16 @@
 //! Errors in the user's configuration. Each names the object, the field, the value and the fix.
 
 use crds::condition::Reason;
+use crds::quote::{self, LONGEST_NAME, quoted};
 use std::collections::BTreeSet;
 use std::fmt;
+
+/// The most errors that are collected for one object. One mistake can repeat in each of its entries.
+const MOST_ERRORS: usize = 1_000;
+/// The most names that an error offers in place of a missing one.
+const MOST_CANDIDATES: usize = 20;
+/// The longest path of a field, in bytes. It can contain a name or a key of any length.
+const LONGEST_PATH: usize = 512;
 
 /// Whether an error may disappear without an edit of the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,7 +28,7 @@ pub struct ValidationError {
     pub object: String,
     /// The path of the field, such as `spec.pools[production].addresses[0]`.
     pub field: String,
-    /// The value as written; empty if it is missing.
+    /// The start of the value as written; empty if it is missing.
     pub value: String,
     /// The reason for conditions, events and metrics.
     pub reason: Reason,
@@ -33,14 +41,16 @@ pub struct ValidationError {
 impl ValidationError {
     /// An error within `object`, without a value.
     pub fn new(object: impl ToString, field: impl ToString, reason: Reason, why: impl ToString) -> Self {
-        let (object, field, why) = (object.to_string(), field.to_string(), why.to_string());
+        let (object, field, why) =
+            (object.to_string(), quote::message(&field.to_string(), LONGEST_PATH), why.to_string());
         Self { object, field, value: String::new(), reason, why, scope: Scope::WithinOneObject }
     }
 
     /// Adds the value as written.
     #[must_use]
     pub fn with_value(self, value: impl ToString) -> Self {
-        Self { value: value.to_string(), ..self }
+        let value = value.to_string();
+        Self { value: value[..value.floor_char_boundary(LONGEST_NAME)].to_owned(), ..self }
     }
 
     /// Marks it as an error that a change of another object can fix.
@@ -56,7 +66,7 @@ impl fmt::Display for ValidationError {
         if value.is_empty() {
             write!(f, "{object}: {field}: {why}")
         } else {
-            write!(f, "{object}: {field}: {value:?}: {why}")
+            write!(f, "{object}: {field}: {}: {why}", quoted(value))
         }
     }
 }
@@ -72,14 +82,23 @@ impl<'a> ErrorCollector<'a> {
         Self { object, found: Vec::new() }
     }
 
+    /// Whether further errors are dropped.
+    pub(crate) const fn is_full(&self) -> bool {
+        self.found.len() >= MOST_ERRORS
+    }
+
     /// Adds an error within the object.
     pub(crate) fn within(&mut self, field: impl ToString, value: impl ToString, reason: Reason, why: impl ToString) {
-        self.found.push(ValidationError::new(self.object, field, reason, why).with_value(value));
+        if !self.is_full() {
+            self.found.push(ValidationError::new(self.object, field, reason, why).with_value(value));
+        }
     }
 
     /// Adds an error that a change of another object can fix.
     pub(crate) fn between(&mut self, field: impl ToString, value: impl ToString, reason: Reason, why: impl ToString) {
-        self.found.push(ValidationError::new(self.object, field, reason, why).with_value(value).between_objects());
+        if !self.is_full() {
+            self.found.push(ValidationError::new(self.object, field, reason, why).with_value(value).between_objects());
+        }
     }
 }
 
@@ -88,6 +107,8 @@ pub(crate) fn one_of(what: &str, known: &BTreeSet<&str>) -> String {
     if known.is_empty() {
         return format!("there are no {what} yet: add it, or remove the name");
     }
-    let names: Vec<_> = known.iter().copied().collect();
-    format!("the {what} are: {}; correct the name, or add it", names.join(", "))
+    let names: Vec<_> = known.iter().take(MOST_CANDIDATES).map(|name| quote::name(name)).collect();
+    let more =
+        if known.len() > names.len() { format!(" and {} more", known.len() - names.len()) } else { String::new() };
+    format!("the {what} are: {}{more}; correct the name, or add it", names.join(", "))
 }

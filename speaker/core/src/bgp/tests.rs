@@ -483,7 +483,8 @@ fn with_password(password: &str, digest: u8) -> PeerConfig {
 }
 
 fn snapshot_json(config: PeerConfig) -> serde_json::Value {
-    serde_json::to_value(Rig::established(config, plain(&[])).session.snapshot(epoch()).unwrap()).unwrap()
+    let rig = Rig::established(config, plain(&[]));
+    serde_json::to_value(rig.session.snapshot(rig.now).unwrap()).unwrap()
 }
 
 fn state_after_handover(snapshot: &serde_json::Value, config: PeerConfig) -> State {

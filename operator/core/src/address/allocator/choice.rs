@@ -59,7 +59,9 @@ pub(super) enum Choice {
 
 /// Parses a Service's request. Whether the notations of other products count depends on the addresses in `held`.
 pub(super) fn request(registry: &Registry, record: &Record, held: &[Held]) -> Result<Request, Refusal> {
-    let request = Request::of(&record.facts)?;
+    let is_pool =
+        |name: &str| registry.addresses.pool_index.as_ref().is_some_and(|index| index.by_name(name).is_some());
+    let request = Request::among(&record.facts, is_pool)?;
     if held.is_empty() {
         let request = request.or_fallback(&record.facts, |address| registry.addresses.pool_offering(address))?;
         check_spelling(&record.facts.annotations, &request)?;
@@ -232,7 +234,8 @@ impl<'a> Chooser<'a> {
         if request.allows_pool(&pool.name) {
             return Ok(());
         }
-        let (name, actual) = (request.pools.join(","), &pool.name);
+        let names = request.pools.join(",");
+        let (name, actual) = (crds::quote::name(&names), &pool.name);
         let message =
             format!("asks for {address} and for pool {name}, but {address} is in pool {actual}; remove one of them");
         Err(Refusal::new(WaitingReason::InvalidRequest, message))

@@ -232,6 +232,6 @@ fn was_nowhere(pool_index: &PoolIndex, address: IpAddr) -> bool {
 
 fn held(record: &Record, pool_index: &PoolIndex, address: IpAddr) -> Held {
     let reported = record.facts.status.allocated_message.as_deref().and_then(|message| granted_pool(message, address));
-    let pool = reported.or_else(|| pool_index.locate(address).pool().map(|pool| pool.name.as_str()));
+    let pool = reported.as_deref().or_else(|| pool_index.locate(address).pool().map(|pool| pool.name.as_str()));
     Held { address, pool: pool.map(str::to_owned) }
 }

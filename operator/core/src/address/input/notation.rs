@@ -4,6 +4,7 @@
 //! of every release must be able to read it.
 
 use crds::IPAddressPoolSpec;
+use crds::quote::quoted;
 use crds::range::{ParseError, tidy};
 use crds::resolve;
 use ipnet::IpNet;
@@ -20,7 +21,7 @@ pub enum RangeError {
     #[error("only a space separates {0} and {1}; write a hyphen for a range, or a comma for two addresses")]
     MissingSeparator(IpAddr, IpAddr),
     /// The range contains addresses that no Service can have.
-    #[error("{text:?} contains {kind} addresses ({block}), which no Service can have; remove them")]
+    #[error("{} contains {kind} addresses ({block}), which no Service can have; remove them", quoted(.text))]
     Refused {
         /// The text of the range.
         text: String,
@@ -37,6 +38,11 @@ pub enum RangeError {
 /// The first range that is malformed or ambiguous.
 pub fn ranges(entry: &str) -> Result<Vec<AddressRange>, RangeError> {
     items(entry)?.iter().map(|item| Ok(resolve::range(item)?)).collect()
+}
+
+/// The number of ranges that one entry lists, whether or not they are valid.
+pub(crate) fn count(entry: &str) -> usize {
+    items(entry).map_or(1, |items| items.len())
 }
 
 /// Parses one range, and checks that Services can have all its addresses.
@@ -121,7 +127,8 @@ fn with_host_bits(entries: &[String]) -> impl Iterator<Item = IpNet> {
 pub fn remove_leading_zeros(spec: &mut IPAddressPoolSpec) -> Vec<String> {
     let rewrite = |entry: &mut String| {
         let decimal = without_leading_zeros(entry)?;
-        let warning = format!("{entry:?} has a leading zero, which some programs read as octal; write {decimal}");
+        let warning =
+            format!("{} has a leading zero, which some programs read as octal; write {decimal}", quoted(entry));
         *entry = decimal;
         Some(warning)
     };

@@ -5,8 +5,10 @@
 //! spaces.
 
 use super::facts::{FamilyPolicy, ServiceFacts};
+use crate::address::pool_name;
 use crds::condition::WaitingReason;
 use crds::names::{LOAD_BALANCER_CLASS, annotation};
+use crds::quote::quoted;
 use resolved::Family;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -68,6 +70,11 @@ impl Request {
     /// # Errors
     /// [`WaitingReason::InvalidRequest`] or [`WaitingReason::FamilyMismatch`], with the field, the value and the fix.
     pub fn of(facts: &ServiceFacts) -> Result<Self, Refusal> {
+        Self::among(facts, |_| false)
+    }
+
+    /// Like [`Self::of`], for a caller that knows the pools. Only their names tell a list from a name with a comma.
+    pub(crate) fn among(facts: &ServiceFacts, is_pool: impl Fn(&str) -> bool) -> Result<Self, Refusal> {
         let mut families = facts.families.clone();
         families.dedup();
         if families.is_empty() {
@@ -75,7 +82,7 @@ impl Request {
         }
         let request = Self {
             policy: facts.policy,
-            pools: pools(&facts.annotations)?,
+            pools: pools(&facts.annotations, is_pool)?,
             addresses: addresses(facts)?,
             families,
             fallback: None,
@@ -140,7 +147,7 @@ pub(crate) fn named_addresses(facts: &ServiceFacts) -> Vec<IpAddr> {
 pub(crate) fn is_one_of_several(facts: &ServiceFacts, address: IpAddr, pool: Option<&str>) -> bool {
     let foreign = fallback::annotated(facts).next().and_then(|(_, named)| named.ok());
     let mut lists = addresses(facts).ok().into_iter().chain(foreign);
-    let pools = pools(&facts.annotations).unwrap_or_default();
+    let pools = pools(&facts.annotations, |name| Some(name) == pool).unwrap_or_default();
     lists.any(|list| repeated_family(&list).is_some() && list.contains(&address))
         || (pools.len() > 1 && pools.iter().any(|name| Some(name.as_str()) == pool))
 }
@@ -151,9 +158,13 @@ pub(crate) fn repeated_family(addresses: &[IpAddr]) -> Option<Family> {
     Family::ALL.into_iter().find(|family| count(*family) > 1)
 }
 
-fn pools(annotations: &Annotations) -> Result<Vec<String>, Refusal> {
+fn pools(annotations: &Annotations, is_pool: impl Fn(&str) -> bool) -> Result<Vec<String>, Refusal> {
     let Some((key, value)) = read(annotations, annotation::ADDRESS_POOL) else { return Ok(Vec::new()) };
-    parse_entries(&format!("annotation {key}"), value, |name| Ok(name.to_owned()))
+    let find = |written: &str| Some(pool_name::served(written).into_owned()).filter(|name| is_pool(name));
+    if let Some(whole) = find(value) {
+        return Ok(vec![whole]);
+    }
+    parse_entries(&format!("annotation {key}"), value, |name| Ok(find(name).unwrap_or_else(|| name.to_owned())))
 }
 
 fn addresses(facts: &ServiceFacts) -> Result<Vec<IpAddr>, Refusal> {
@@ -178,7 +189,8 @@ fn addresses(facts: &ServiceFacts) -> Result<Vec<IpAddr>, Refusal> {
 
 fn parse_list(place: &str, text: &str) -> Result<Vec<IpAddr>, Refusal> {
     parse_entries(place, text, |part| {
-        let address = part.parse::<IpAddr>().map_err(|_| invalid(format!("{place}: {part:?} is not an IP address")))?;
+        let address =
+            part.parse::<IpAddr>().map_err(|_| invalid(format!("{place}: {} is not an IP address", quoted(part))))?;
         Ok(address.to_canonical())
     })
 }
@@ -196,7 +208,10 @@ fn parse_entries<T: PartialEq>(
             parsed.push(entry);
         }
         if parsed.len() > MAX_ADDRESSES {
-            return Err(invalid(format!("{place}: {part:?} is one entry too many; list at most {MAX_ADDRESSES}")));
+            return Err(invalid(format!(
+                "{place}: {} is one entry too many; list at most {MAX_ADDRESSES}",
+                quoted(part)
+            )));
         }
     }
     Ok(parsed)
@@ -230,7 +245,8 @@ pub fn disagreements(annotations: &Annotations) -> Vec<String> {
         let all: Vec<_> = written(annotations, ours).collect();
         let ((key, value), rest) = all.split_first()?;
         let (other, differs) = rest.iter().find(|(_, other)| other.trim() != value.trim())?;
-        Some(format!("{key}: {value:?} counts and {other}: {differs:?} does not; remove one of them"))
+        let (value, differs) = (quoted(value), quoted(differs));
+        Some(format!("{key}: {value} counts and {other}: {differs} does not; remove one of them"))
     };
     NAMES.into_iter().filter_map(reported).collect()
 }

@@ -42,7 +42,10 @@ impl IntervalSet {
 
     /// Removes all elements of `other`.
     pub(crate) fn subtract(&mut self, other: &Self) {
-        for (first, last) in other.iter() {
+        let Some(((&lowest, _), (_, &highest))) = self.spans.first_key_value().zip(self.spans.last_key_value()) else {
+            return;
+        };
+        for (&first, &last) in other.spans.range(..=highest).rev().take_while(|(_, last)| **last >= lowest) {
             self.remove(first, last);
         }
     }

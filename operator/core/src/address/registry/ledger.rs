@@ -6,13 +6,13 @@
 //!
 //! The ledger is stored in a ConfigMap, with one key per pool and one line `address namespace/name number` per address,
 //! oldest first. The per-pool limit does not apply when reading, so that a user can write the addresses of a whole
-//! cluster into the ledger before rebuilding it.
+//! cluster into the ledger before rebuilding it. A pool whose name is no valid key has a substitute.
 //!
 //! The ConfigMap also lists the held addresses, in the same form. They are read as retained, so a cluster that is restored
 //! without its Services' statuses gives each Service its address again. A backup that is restored while the operator runs
 //! is merged: its entries become the newest, but take no address from a holder.
 
-use crate::address::{ServiceKey, take_out};
+use crate::address::{ServiceKey, pool_name, take_out};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -56,6 +56,7 @@ struct Entry {
     service: ServiceKey,
     /// The other Services that shared the address. The first of them all to return gets it, and the rest join that one.
     partners: Vec<ServiceKey>,
+    /// The pool's key in the ConfigMap.
     pool: String,
 }
 
@@ -87,6 +88,7 @@ impl Entry {
 impl Ledger {
     /// Retains an address that `service` released. Returns the entries that were dropped for it, with their positions.
     pub fn retain_for(&mut self, pool: &str, address: IpAddr, service: &ServiceKey) -> Vec<(IpAddr, u64)> {
+        let pool = &*pool_name::ledger_key(pool);
         self.add(Entry { address, service: service.clone(), partners: Vec::new(), pool: pool.to_owned() });
         // The unknown pool combines the addresses of several pools, so the per-pool limit does not apply.
         let is_limited = |numbers: &&BTreeSet<u64>| pool != UNKNOWN_POOL && numbers.len() > PER_POOL;

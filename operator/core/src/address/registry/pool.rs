@@ -64,9 +64,10 @@ impl Pool {
         let draining_node_addresses = ranges(&accepted.name, "draining", &accepted.draining_node_addresses);
         let mut exclude = ranges(&accepted.name, "exclude", &spec.exclude);
         exclude.extend(&draining_node_addresses);
+        let exclude = AddressRange::union(&exclude);
         let avoid_buggy = spec.avoid_buggy_ips.unwrap_or(false);
         let slots = ranges(&accepted.name, "addresses", &spec.addresses);
-        let below_start = ranges(&accepted.name, "addresses", &accepted.below_start);
+        let below_start = AddressRange::union(&ranges(&accepted.name, "addresses", &accepted.below_start));
         Self {
             name: accepted.name.clone(),
             auto_assign: spec.auto_assign.unwrap_or(true),
@@ -132,7 +133,7 @@ impl Pool {
 
     /// Whether `address` is in a CIDR with host bits, below the address that its author typed.
     pub(crate) fn is_below_start(&self, address: IpAddr) -> bool {
-        self.below_start.iter().any(|range| range.contains(address))
+        AddressRange::any_contains(&self.below_start, address)
     }
 
     /// The spans of that family that the pool offers, held or not, in the order of the ranges.
@@ -209,17 +210,18 @@ fn capped(number: u128) -> i64 {
 }
 
 impl Slot {
+    /// `exclude` and `below_start` are unions.
     fn new(range: &AddressRange, exclude: &[AddressRange], below_start: &[AddressRange], avoid_buggy: bool) -> Self {
         let extent = IntervalSet::of(bits(range.first()), bits(range.last()));
         let mut offered = extent.clone();
-        for excluded in exclude.iter().filter_map(|excluded| range.intersection(excluded)) {
+        for excluded in AddressRange::overlapping(exclude, range) {
             offered.remove(bits(excluded.first()), bits(excluded.last()));
         }
         if avoid_buggy && range.family() == Family::V4 {
             leave_out_buggy(&mut offered, bits(range.first()), bits(range.last()));
         }
         let mut free = offered.clone();
-        for below in below_start.iter().filter_map(|below| range.intersection(below)) {
+        for below in AddressRange::overlapping(below_start, range) {
             free.remove(bits(below.first()), bits(below.last()));
         }
         Self { family: range.family(), extent, offered, free }

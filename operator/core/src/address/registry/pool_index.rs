@@ -9,7 +9,7 @@ use super::protected_ports;
 use crate::address::input::request::MAX_ADDRESSES;
 use crds::configuration::{AcceptedPool, ApiServerSettings, Content};
 use resolved::{Family, bits};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// All active pools.
@@ -81,16 +81,16 @@ impl PoolIndex {
     fn lay_out(&mut self) {
         let mut claimed = BTreeMap::<Family, IntervalSet>::new();
         for (index, pool) in self.pools.iter_mut().enumerate() {
-            let reserved: Vec<IpAddr> = pool.reserved.keys().copied().collect();
+            let reserved = BTreeSet::from_iter(pool.reserved.keys().map(|it| (Family::of(*it), bits(*it))));
             for (number, slot) in pool.slots.iter_mut().enumerate() {
                 let claimed = claimed.entry(slot.family).or_default();
                 for set in [&mut slot.extent, &mut slot.offered, &mut slot.free] {
                     set.subtract(claimed);
                 }
-                for address in reserved.iter().filter(|address| Family::of(**address) == slot.family) {
-                    slot.free.remove(bits(*address), bits(*address));
-                }
                 for (first, last) in slot.extent.iter() {
+                    for (_, address) in reserved.range((slot.family, first)..=(slot.family, last)) {
+                        slot.free.remove(*address, *address);
+                    }
                     self.stretches.insert((slot.family, first), (last, index, number));
                 }
                 slot.extent.iter().for_each(|(first, last)| claimed.insert(first, last));

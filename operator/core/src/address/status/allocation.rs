@@ -7,13 +7,14 @@
 //! the expiry of a renumbered Service's old address, the digest of the sharing terms, the rank on a shared address,
 //! which node has or had an address, and which addresses are tentative. Every release must be able to read the format of earlier ones.
 
-use crate::address::ServiceKey;
 use crate::address::input::request::Refusal;
+use crate::address::{ServiceKey, pool_name};
 use crds::announcement::AnnouncementReason;
 use crds::condition::{AllocatedReason, WaitingReason};
 use crds::sharing::{TERMS, rank_sentence};
 use crds::tentative::Tentative;
 use k8s_openapi::jiff::Timestamp;
+use std::borrow::Cow;
 use std::fmt::Display;
 use std::net::IpAddr;
 
@@ -302,7 +303,7 @@ const UNTIL: &str = " until ";
 
 fn show(held: &[Held], retiring: &[Retiring]) -> String {
     let one = |held: &Held| match &held.pool {
-        Some(pool) => format!("{}{FROM_POOL}{pool}", held.address),
+        Some(pool) => format!("{}{FROM_POOL}{}", held.address, pool_name::in_condition(pool)),
         None => format!("{} of no pool", held.address),
     };
     let retiring = retiring.iter().map(|old| format!("{}{UNTIL}{}", one(&old.held), old.until));
@@ -314,15 +315,14 @@ fn show(held: &[Held], retiring: &[Retiring]) -> String {
 /// A Service that requests pool `a` keeps its address when the range moves to pool `b`. This function preserves that
 /// across an operator restart.
 #[must_use]
-pub fn granted_pool(message: &str, address: IpAddr) -> Option<&str> {
-    let rest = part_about(message, address)?.strip_prefix(FROM_POOL)?;
-    rest.split(' ').next().filter(|name| !name.is_empty())
+pub fn granted_pool(message: &str, address: IpAddr) -> Option<Cow<'_, str>> {
+    part_about(message, address)?.0.filter(|name| !name.is_empty())
 }
 
 /// Reads from a condition's message when the retiring `address` expires.
 #[must_use]
 pub fn granted_until(message: &str, address: IpAddr) -> Option<Timestamp> {
-    part_about(message, address)?.split_once(UNTIL)?.1.parse().ok()
+    part_about(message, address)?.1
 }
 
 /// Reads the digest of the sharing terms from a condition's message. There is none if sharing was not allowed.
@@ -341,11 +341,24 @@ pub fn for_people(message: &str) -> &str {
     text
 }
 
-/// The part of a condition's message that follows `address` in the list of held addresses.
-fn part_about(message: &str, address: IpAddr) -> Option<&str> {
-    let listed = message.split(';').next()?;
-    let address = address.to_string();
-    listed.split(", ").find_map(|part| part.strip_prefix(address.as_str()).filter(|rest| rest.starts_with(' ')))
+/// The pool and the expiry of `address` in the list of held addresses that starts a condition's message.
+fn part_about(message: &str, address: IpAddr) -> Option<(Option<Cow<'_, str>>, Option<Timestamp>)> {
+    let (mut listed, address) = (message.split(';').next()?, address.to_string());
+    loop {
+        let (first, text) = listed.split_at(listed.find(' ')?);
+        let quoted = text.strip_prefix(FROM_POOL).and_then(pool_name::read_quoted);
+        let text = quoted.as_ref().map_or(text, |(_, rest)| *rest);
+        let (part, next) = text.split_once(", ").map_or((text, None), |(part, next)| (part, Some(next)));
+        if first != address {
+            listed = next?;
+            continue;
+        }
+
+        let expiry = part.rsplit_once(UNTIL).and_then(|(before, time)| Some((before, time.parse().ok()?)));
+        let plain = expiry.map_or(part, |(before, _)| before).strip_prefix(FROM_POOL);
+        let pool = quoted.map(|(name, _)| name.into()).or(plain.map(Cow::from));
+        return Some((pool, expiry.map(|(_, time)| time)));
+    }
 }
 
 #[cfg(test)]

@@ -175,7 +175,10 @@ impl<'r> Comparison<'r> {
             return "no pool offers the address, and spec.onRemoval is Release".to_owned();
         }
         if holders.is_empty() {
-            return format!("spec.loadBalancerClass {:?} is not the class of the Service", new.class());
+            return format!(
+                "spec.loadBalancerClass {} is not the class of the Service",
+                crds::quote::quoted(new.class())
+            );
         }
         if let Some(pool) = new.pool(address).filter(|pool| pool.spec.advertise == Some(Advertise::None)) {
             return format!("pool {} has advertise: None", pool.name);

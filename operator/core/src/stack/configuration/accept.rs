@@ -25,6 +25,9 @@ mod direct;
 mod draining;
 mod inline;
 mod pools;
+mod size;
+
+pub(super) use size::largest_field;
 
 /// The stack's contribution to the configuration.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +66,7 @@ pub struct AcceptInput<'a> {
 /// The result of [`accept`].
 #[derive(Clone, Debug, Default)]
 pub struct Accepted {
-    /// The configuration to activate. It is valid, and its references are resolved.
+    /// The configuration to activate. It is valid, and its references are resolved, unless it exceeds its ConfigMap.
     pub content: Content,
     /// The errors of the stack. If there are any, `content` contains the stack's last valid version.
     pub errors: Vec<ValidationError>,
@@ -91,18 +94,24 @@ pub struct DirectResult {
 #[must_use]
 pub fn accept(input: &AcceptInput<'_>) -> Accepted {
     let mut passwords = Passwords::new();
-    let written = &AcceptInput { present: &api_server::without_pool(input.present), ..*input };
-    let (mut content, errors) = stack_part(written, &mut passwords);
+    let written = AcceptInput { present: &api_server::without_pool(input.present), ..*input };
+    let (excess, direct) = size::admit(&written);
+    let stack = if excess.is_some() { StackPart::Kept } else { input.stack };
+    let written = &AcceptInput { stack, direct: &direct, ..written };
+    let (mut content, mut errors) = stack_part(written, &mut passwords);
+    errors.extend(excess);
     let mut results = direct::accept(written, &mut content);
     results.extend(bgp::accept_direct(written, &mut content, &mut passwords));
     api_server::add_pool(&mut content);
-    advertisements::resolve(&mut content);
+    if !advertisements::resolve(&mut content) {
+        return Accepted { content, errors, direct: results, passwords };
+    }
     bgp::drop_unfit_pools(&mut content);
     api_server::choose_advertisements(&mut content);
     advertisements::add_implicit(&mut content);
     draining::keep(input, &mut content);
     draining::keep_node_addresses(&input.holdings.node_addresses, &mut content);
-    direct::validate_references(input.direct, &content, &mut results);
+    direct::validate_references(&direct, &content, &mut results);
     direct::warn_if_unadvertised(&content, &mut results);
     sort(&mut content);
     results.sort_by(|a, b| (a.kind, &a.name).cmp(&(b.kind, &b.name)));
@@ -120,6 +129,11 @@ fn stack_part(input: &AcceptInput<'_>, passwords: &mut Passwords) -> (Content, V
         StackPart::Kept => (last_good(input.present), Vec::new()),
         StackPart::Wanted { object, spec } => {
             let mut errors = ErrorCollector::of(object);
+            // Other errors would repeat an invalid name, which can have any length.
+            inline::validate_spelling(spec, &mut errors);
+            if !errors.found.is_empty() {
+                return (last_good(input.present), errors.found);
+            }
             inline::validate(spec, input, &mut errors);
             let mut content = inline::content(spec);
             content.api_server = api_server::accept(spec, input, &mut errors);

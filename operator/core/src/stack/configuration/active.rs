@@ -66,6 +66,12 @@ pub fn digest(content: &Content) -> String {
     digest_of(&serde_json::to_value(content).unwrap_or_default())
 }
 
+/// The bytes that `content` takes in its ConfigMap, without its number and digest.
+pub(crate) fn stored_bytes(content: &Content) -> usize {
+    let json = [serde_json::to_string(content), serde_json::to_string(&content.metallb)];
+    json.into_iter().flatten().chain(write_below_start(content)).map(|text| text.len()).sum()
+}
+
 /// The value of [`object::BELOW_START_KEY`], or `None` if no pool has a CIDR with host bits.
 pub(crate) fn write_below_start(content: &Content) -> Option<String> {
     let pools = content.pools.iter().filter(|pool| !pool.below_start.is_empty());

@@ -16,6 +16,7 @@ use crds::condition::Reason;
 use crds::configuration::{Content, Origin};
 use crds::metallb::{Source, Sources};
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What happens to an object that was deleted with its CRD.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,7 +81,8 @@ impl Served {
         let mut written = Vec::from_iter(&snapshot.objects);
         match snapshot.config_map.as_ref().filter(|_| !has_pool_object) {
             Some(legacy::ConfigMap { entries: Ok(entries), .. }) => {
-                written.extend(entries.iter().filter(|entry| !snapshot.has(entry.kind, &entry.name)));
+                let objects = snapshot.names();
+                written.extend(entries.iter().filter(|entry| !objects.contains(&(entry.kind, &entry.name))));
             }
             Some(legacy::ConfigMap { entries: Err(why), name }) => {
                 let problem = unreadable_config_map(name, why);
@@ -90,9 +92,8 @@ impl Served {
             None => {}
         }
 
-        kept.retain(|it| {
-            !is_taken(it.kind, &it.name) && written.iter().all(|new| (new.kind, &new.name) != (it.kind, &it.name))
-        });
+        let names = BTreeSet::from_iter(written.iter().map(|new| (new.kind, &new.name)));
+        kept.retain(|it| !is_taken(it.kind, &it.name) && !names.contains(&(it.kind, &it.name)));
         for Problem { kind, name, source, error } in kept {
             let labels = present.pools.iter().find(|pool| pool.name == name).map(|pool| &pool.labels);
             direct.add(kind, &json!({"metadata": {"name": name, "labels": labels}}), Some(error));
@@ -118,15 +119,18 @@ impl Served {
     pub(super) fn finish(self, accepted: &mut Accepted) -> Outcome {
         let Self { entries, mut problems } = self;
         let mut sources = Sources::default();
+        let results = accepted.direct.iter_mut().map(|result| ((result.kind, result.name.clone()), result));
+        let mut results = BTreeMap::from_iter(results);
+        // The entries of an unreadable ConfigMap share its error.
+        let shared = problems.iter().find(|problem| problem.kind == Kind::ConfigMap).map(|it| it.error.clone());
         for Entry { kind, name, source, note } in entries {
             if active_spec(&accepted.content, kind, &name).is_some() {
                 sources.insert(kind.as_str(), &name, source.clone());
             }
 
-            let result = accepted.direct.iter_mut().find(|it| it.kind == kind.as_str() && it.name == name);
-            let Some(result) = result else { continue };
+            let Some(result) = results.get_mut(&(kind.as_str(), name.clone())) else { continue };
             result.warning = result.warning.take().or(note.map(|note| (Reason::ReconciliationSucceeded, note)));
-            if let Some(error) = result.error.as_mut().filter(|error| problems.iter().all(|it| it.error != **error)) {
+            if let Some(error) = result.error.as_mut().filter(|error| shared.as_ref() != Some(&**error)) {
                 error.object = source.title(kind.as_str(), &name);
                 problems.push(Problem { kind, name, source, error: error.clone() });
             }
@@ -138,11 +142,12 @@ impl Served {
 
 /// The active entries that have no object of the same name, each with its kind and source.
 fn without_object<'a>(present: &'a Content, snapshot: &Snapshot) -> Vec<(Kind, &'a String, &'a Source)> {
-    let mut missing = Vec::new();
+    let (mut missing, objects) = (Vec::new(), snapshot.names());
     for kind in Kind::CONFIGURATION {
         let entries = present.metallb.iter().flat_map(|sources| sources.of_kind(kind.as_str()));
-        missing
-            .extend(entries.filter(|(name, _)| !snapshot.has(kind, name)).map(|(name, source)| (kind, name, source)));
+        missing.extend(
+            entries.filter(|(name, _)| !objects.contains(&(kind, *name))).map(|(name, source)| (kind, name, source)),
+        );
     }
     missing
 }

@@ -260,6 +260,7 @@ pub(crate) fn documents(
 
 fn missing(stack: &Stack, index: usize, reference: &ValuesReference, (key, exists): (&str, bool)) -> ValidationError {
     let why = if exists {
+        let key = crds::quote::name(key);
         format!("the ConfigMap has no key {key}; add it, name another with valuesKey, or set optional: true")
     } else {
         "there is no such ConfigMap in the stack's namespace; add it, or set optional: true".to_owned()

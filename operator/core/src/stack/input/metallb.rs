@@ -10,7 +10,7 @@ use crds::metallb::{GROUP, Source};
 use crds::{duration, schema};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Why a peer that [`may_be_distant`] deserves a look.
 pub const DISTANT_PEER: &str = "MetalLB's native BGP did not limit the TTL; set `ebgpMultiHop: true` if this router is not on the nodes' own subnet";
@@ -73,10 +73,9 @@ impl Snapshot {
         self.crds.get(&kind).is_some_and(|crd_created| crd_created.is_none_or(|time| object_created < time))
     }
 
-    /// Whether the object exists.
-    #[must_use]
-    pub fn has(&self, kind: Kind, name: &str) -> bool {
-        self.objects.iter().any(|object| object.kind == kind && object.name == name)
+    /// The kind and name of each object.
+    pub(crate) fn names(&self) -> BTreeSet<(Kind, &String)> {
+        self.objects.iter().map(|object| (object.kind, &object.name)).collect()
     }
 
     /// The objects, and the entries of the ConfigMap.
@@ -142,7 +141,7 @@ impl Mapped {
 fn adapt(kind: Kind, spec: &mut Map<String, Value>) -> Vec<String> {
     let known = Vec::from_iter(crds::metallb::Kind::named(kind.as_str()).into_iter().flat_map(|kind| kind.fields()));
     let unknown = Vec::from_iter(spec.keys().filter(|field| !known.contains(&field.as_str())).cloned());
-    spec.retain(|field, value| !unknown.contains(field) && !is_unset(field, value));
+    spec.retain(|field, value| known.contains(&field.as_str()) && !is_unset(field, value));
     if spec.get("peerASN").is_some_and(|theirs| spec.get("myASN") == Some(theirs)) {
         // The TTL of an internal peer is not limited anyway, and lbstack refuses the field there.
         spec.remove("ebgpMultiHop");
@@ -173,12 +172,9 @@ pub fn is_unset_timer(text: &str) -> bool {
 fn tidy(value: &mut Value) {
     match value {
         Value::Array(list) => {
-            for mut item in std::mem::take(list) {
-                tidy(&mut item);
-                if !list.contains(&item) {
-                    list.push(item);
-                }
-            }
+            list.iter_mut().for_each(tidy);
+            let mut seen = BTreeSet::new();
+            list.retain(|item| seen.insert(item.to_string()));
         }
         Value::Object(fields) => {
             let is_requirement = fields.contains_key("key");

@@ -147,8 +147,11 @@ fn merge_value(under: &mut Value, over: Value) {
 
 /// Merges the items of `over` into the items with the same name, and appends the others in order.
 fn merge_named(under: &mut Vec<Value>, over: Vec<Value>) {
+    let positions = under.iter().enumerate().rev().map(|(position, item)| (item["name"].to_string(), position));
+    let mut positions: std::collections::BTreeMap<_, _> = positions.collect();
     for item in over {
-        match under.iter_mut().find(|present| present["name"] == item["name"]) {
+        let position = *positions.entry(item["name"].to_string()).or_insert(under.len());
+        match under.get_mut(position) {
             Some(present) => merge_value(present, item),
             None => under.push(item),
         }

@@ -194,7 +194,7 @@ fn conditions(
     }));
     let complete = |wanted: Condition| {
         let observed_generation = wanted.observed_generation.or(Some(report.generation));
-        let message = cut(report.keys.rename(&wanted.message));
+        let message = cut(&report.keys.rename(&wanted.message));
         dated(&before.conditions, Condition { observed_generation, message, ..wanted }, wall)
     };
     wanted.into_iter().map(complete).collect()
@@ -206,12 +206,8 @@ pub(super) fn dated(before: &[Condition], wanted: Condition, wall: Timestamp) ->
     Condition { last_transition_time: same.map_or(Time(wall), |it| it.last_transition_time.clone()), ..wanted }
 }
 
-fn cut(mut message: String) -> String {
-    if message.len() > LONGEST_MESSAGE {
-        message.truncate(message.floor_char_boundary(LONGEST_MESSAGE));
-        message.push('…');
-    }
-    message
+fn cut(message: &str) -> String {
+    crds::quote::message(message, LONGEST_MESSAGE)
 }
 
 fn step(before: &LoadBalancerStackStatus, outcome: &StepOutcome, keys: &KeyNames, wall: Timestamp) -> Step {
@@ -220,7 +216,7 @@ fn step(before: &LoadBalancerStackStatus, outcome: &StepOutcome, keys: &KeyNames
     Step {
         name: name.to_owned(),
         status: status.to_owned(),
-        message: Some(cut(keys.rename(&outcome.message))).filter(|m| !m.is_empty()),
+        message: Some(cut(&keys.rename(&outcome.message))).filter(|m| !m.is_empty()),
         last_transition_time: since.and_then(|s| s.last_transition_time.clone()).or(Some(Time(wall))),
     }
 }

@@ -80,7 +80,10 @@ impl Chooser<'_> {
 
     pub(super) fn of_named_pool(&self, name: &str, family: Family) -> Result<Held, Refusal> {
         let Some(pool) = self.pool_index.by_name(name) else {
-            return Err(Refusal::new(WaitingReason::PoolNotFound, format!("there is no pool {name}")));
+            return Err(Refusal::new(
+                WaitingReason::PoolNotFound,
+                format!("there is no pool {}", crds::quote::name(name)),
+            ));
         };
         self.check_not_api_server(pool)?;
         if !pool.has_family(family) {

@@ -102,8 +102,9 @@ pub(crate) fn unknown_annotations(annotations: &Annotations) -> Vec<String> {
 
 fn invalid_switch(annotations: &Annotations, key: &str) -> Option<String> {
     let value = annotations.get(key)?;
-    (FastFailoverAnnotation::parse(value) == FastFailoverAnnotation::Invalid)
-        .then(|| format!("annotation {key} has the value \"{value:.20}\" and counts as false, use true or false"))
+    (FastFailoverAnnotation::parse(value) == FastFailoverAnnotation::Invalid).then(|| {
+        format!("annotation {key} has the value {} and counts as false, use true or false", crds::quote::quoted(value))
+    })
 }
 
 fn equivalent(key: &str) -> Option<&'static str> {

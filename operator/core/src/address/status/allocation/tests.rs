@@ -17,13 +17,13 @@ fn the_pool_of_a_grant_can_be_read_back_from_every_message_that_names_it() {
     let waiting = Allocation::Waiting(Waiting::new(refusal, Kept::Old(grants)));
     for allocation in [keep, waiting] {
         let message = allocation.condition().unwrap().message;
-        assert_eq!(granted_pool(&message, "192.0.2.1".parse().unwrap()), Some("a"), "{message}");
-        assert_eq!(granted_pool(&message, "2001:db8::1".parse().unwrap()), Some("pool-b.lan"), "{message}");
-        assert_eq!(granted_pool(&message, "92.0.2.1".parse().unwrap()), None, "{message}");
-        assert_eq!(granted_pool(&message, "192.0.2.11".parse().unwrap()), None, "{message}");
+        assert_eq!(granted_pool(&message, "192.0.2.1".parse().unwrap()).as_deref(), Some("a"), "{message}");
+        assert_eq!(granted_pool(&message, "2001:db8::1".parse().unwrap()).as_deref(), Some("pool-b.lan"), "{message}");
+        assert_eq!(granted_pool(&message, "92.0.2.1".parse().unwrap()).as_deref(), None, "{message}");
+        assert_eq!(granted_pool(&message, "192.0.2.11".parse().unwrap()).as_deref(), None, "{message}");
     }
-    assert_eq!(granted_pool("no pool", "192.0.2.1".parse().unwrap()), None);
-    assert_eq!(granted_pool("192.0.2.1 from pool ", "192.0.2.1".parse().unwrap()), None);
+    assert_eq!(granted_pool("no pool", "192.0.2.1".parse().unwrap()).as_deref(), None);
+    assert_eq!(granted_pool("192.0.2.1 from pool ", "192.0.2.1".parse().unwrap()).as_deref(), None);
 }
 
 #[test]
@@ -82,8 +82,8 @@ fn a_renumbering_message_lists_new_addresses_first_and_the_expiry_of_old_ones() 
         assert_eq!(read("192.0.2.1"), Some(until("2023-11-14T22:14:20Z")), "{message}");
         assert_eq!(read("192.0.2.11"), Some(until("2023-11-14T22:15:00Z")), "{message}");
         assert_eq!((read("192.0.2.9"), read("2001:db8::1"), read("192.0.2.2")), (None, None, None), "{message}");
-        assert_eq!(granted_pool(&message, "192.0.2.1".parse().unwrap()), Some("a"), "{message}");
-        assert_eq!(granted_pool(&message, "192.0.2.11".parse().unwrap()), None, "{message}");
+        assert_eq!(granted_pool(&message, "192.0.2.1".parse().unwrap()).as_deref(), Some("a"), "{message}");
+        assert_eq!(granted_pool(&message, "192.0.2.11".parse().unwrap()).as_deref(), None, "{message}");
     }
 }
 
@@ -132,7 +132,7 @@ fn the_sharing_digest_ends_the_message_and_can_be_read_back() {
         let message = allocation.condition().unwrap().message;
         assert!(message.ends_with("; sharing terms 0a1b2c3d"), "{message}");
         assert_eq!(granted_terms(&message), Some("0a1b2c3d"), "{message}");
-        assert_eq!(granted_pool(&message, "192.0.2.1".parse().unwrap()), Some("a"), "{message}");
+        assert_eq!(granted_pool(&message, "192.0.2.1".parse().unwrap()).as_deref(), Some("a"), "{message}");
     }
     assert_eq!(granted_terms("192.0.2.1 from pool a"), None);
 }

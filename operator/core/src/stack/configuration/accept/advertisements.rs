@@ -5,10 +5,11 @@
 //! a pool that used to be in the stack.
 
 use crate::reach::IMPLICIT_PREFIX;
+use crate::stack::limits::Measure;
 use crds::configuration::{AcceptedBGPAdvertisement, AcceptedL2Advertisement, AcceptedPool, Content, Origin};
 use crds::ip_address_pool::Advertise;
-use crds::selector;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::core::{Selector, SelectorExt as _};
 use std::collections::BTreeSet;
 
 /// The name of a pool's implicit advertisement.
@@ -16,27 +17,42 @@ pub(super) fn implicit_name(pool: &str) -> String {
     format!("{IMPLICIT_PREFIX}{pool}")
 }
 
-/// Fills in, for each advertisement, the names of the pools that it selects.
-pub(super) fn resolve(content: &mut Content) {
+/// Fills in, for each advertisement, the sorted names of the pools that it selects. It stops and returns false as soon as
+/// those names alone exceed the ConfigMap.
+#[must_use]
+pub(super) fn resolve(content: &mut Content) -> bool {
     let Content { pools, l2_advertisements, bgp_advertisements, .. } = content;
-    for advertisement in l2_advertisements {
-        let spec = &advertisement.spec;
-        advertisement.pools = selected(pools, &spec.ip_address_pools, &spec.ip_address_pool_selectors);
+    let layer2 = l2_advertisements
+        .iter_mut()
+        .map(|it| (&mut it.pools, &it.spec.ip_address_pools, &it.spec.ip_address_pool_selectors));
+    let bgp = bgp_advertisements
+        .iter_mut()
+        .map(|it| (&mut it.pools, &it.spec.ip_address_pools, &it.spec.ip_address_pool_selectors));
+    let mut bytes = 0;
+    for (resolved, names, selectors) in layer2.chain(bgp) {
+        let found = BTreeSet::from_iter(selected(pools, names, selectors).map(|position| &pools[position].name));
+        *resolved = found.into_iter().cloned().collect();
+        bytes += resolved.iter().map(|name| name.len() + "\"\",".len()).sum::<usize>();
+        if bytes > Measure::Bytes.limit() {
+            return false;
+        }
     }
-    for advertisement in bgp_advertisements {
-        let spec = &advertisement.spec;
-        advertisement.pools = selected(pools, &spec.ip_address_pools, &spec.ip_address_pool_selectors);
-    }
+    true
 }
 
-/// The names of the pools that are named or match a selector. If both lists are empty, all pools are selected.
-pub(super) fn selected(pools: &[AcceptedPool], names: &[String], selectors: &[LabelSelector]) -> Vec<String> {
+/// The positions of the pools that are named or match a selector. If both lists are empty, all pools are selected.
+pub(super) fn selected(
+    pools: &[AcceptedPool],
+    names: &[String],
+    selectors: &[LabelSelector],
+) -> impl Iterator<Item = usize> {
     let all = names.is_empty() && selectors.is_empty();
-    let wanted = |pool: &AcceptedPool| {
-        all || names.contains(&pool.name) || selectors.iter().any(|s| selector::matches(s, &pool.labels))
-    };
-    let found: BTreeSet<_> = pools.iter().filter(|pool| wanted(pool)).map(|pool| pool.name.clone()).collect();
-    found.into_iter().collect()
+    let names = BTreeSet::from_iter(names);
+    let selectors = Vec::from_iter(selectors.iter().filter_map(|selector| Selector::try_from(selector.clone()).ok()));
+    (0..pools.len()).filter(move |position| {
+        let pool = &pools[*position];
+        all || names.contains(&pool.name) || selectors.iter().any(|selector| selector.matches(&pool.labels))
+    })
 }
 
 /// Announces the stack's pools that no advertisement selects.
@@ -82,7 +98,7 @@ pub(super) fn is_covered(content: &Content, pool: &str) -> bool {
 /// The field `implicit` of each advertisement that announces the pool. A BGP advertisement that reaches no peer
 /// announces nothing.
 pub(super) fn covering<'a>(content: &'a Content, pool: &'a str) -> impl Iterator<Item = &'a Option<String>> {
-    let covers = move |pools: &[String]| pools.iter().any(|name| name == pool);
+    let covers = move |pools: &[String]| pools.binary_search_by(|name| name.as_str().cmp(pool)).is_ok();
     let has_peer = move |peers: &[String]| content.bgp_peers.iter().any(|peer| resolved::reaches(peers, &peer.name));
     let layer2 = content.l2_advertisements.iter().filter(move |adv| covers(&adv.pools));
     let bgp = content.bgp_advertisements.iter().filter(move |adv| covers(&adv.pools) && has_peer(&adv.spec.peers));

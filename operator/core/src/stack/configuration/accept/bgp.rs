@@ -6,6 +6,7 @@
 mod advertisement;
 mod community;
 mod peer;
+mod pools;
 mod scope;
 
 use super::{AcceptInput, DirectResult, StackPart};
@@ -16,6 +17,7 @@ use crate::stack::input::password::Passwords;
 use crds::condition::Reason;
 use crds::configuration::{Accepted, AcceptedBGPAdvertisement, AcceptedPool, Content, Origin};
 use crds::{BFDProfileSpec, BGPAdvertisementSpec, LoadBalancerStackSpec};
+use pools::Pools;
 use scope::Scope;
 use std::collections::BTreeSet;
 
@@ -39,15 +41,19 @@ pub(super) fn accept_inline(
     }
 
     let profiles = names(spec.bfd_profiles.iter().map(|p| &p.name).chain(direct.bfd_profiles.iter().map(|p| &p.name)));
-    let mut passwords = Passwords::new();
+    let (mut passwords, mut sessions) = (Passwords::new(), peer::Sessions::default());
     for written in &spec.bgp_peers {
-        let known = peer::Known { profiles: &profiles, secrets: &direct.secrets, peers: &content.bgp_peers };
+        let sessions = sessions.follow(&content.bgp_peers);
+        let known = peer::Known { profiles: &profiles, secrets: &direct.secrets, peers: &content.bgp_peers, sessions };
         let (spec, password) =
             peer::parse(&written.spec, &known, &mut Scope::inline(errors, "bgpPeers", &written.name));
         passwords.extend(password.map(|password| (written.name.clone(), password)));
         content.bgp_peers.push(Accepted { name: written.name.clone(), origin, spec });
     }
 
+    if spec.bgp_advertisements.is_empty() {
+        return passwords;
+    }
     let peers = names(spec.bgp_peers.iter().map(|p| &p.name).chain(direct.bgp_peers.iter().map(|p| &p.name)));
     let direct_aliases = direct.communities.iter().flat_map(|object| &object.spec.communities);
     let aliases: Vec<_> = spec.communities.iter().chain(direct_aliases).cloned().collect();
@@ -58,7 +64,9 @@ pub(super) fn accept_inline(
         ..AcceptedPool::default()
     });
     let pools: Vec<_> = content.pools.iter().cloned().chain(direct_pools).collect();
+    let mut pools = Pools::new(&pools);
     for written in &spec.bgp_advertisements {
+        pools.follow(&content.bgp_advertisements);
         let mut scope = Scope::inline(errors, "bgpAdvertisements", &written.name);
         let others = &content.bgp_advertisements;
         let known = advertisement::Known { pools: &pools, aliases: &aliases, peers: &peers, others };
@@ -132,10 +140,11 @@ fn accept_peers(input: &AcceptInput<'_>, content: &mut Content, passwords: &mut 
     let origin = Origin::Direct;
     let active = |name: &str| input.present.bgp_peers.iter().find(|peer| peer.name == name && peer.origin == origin);
     let profiles = names(content.bfd_profiles.iter().map(|profile| &profile.name));
-    let mut results = Vec::new();
+    let (mut results, mut sessions) = (Vec::new(), peer::Sessions::default());
     for written in by_precedence(&input.direct.bgp_peers, |name| active(name).is_some()) {
-        let name = &written.name;
-        let known = peer::Known { profiles: &profiles, secrets: &input.direct.secrets, peers: &content.bgp_peers };
+        let (name, sessions) = (&written.name, sessions.follow(&content.bgp_peers));
+        let known =
+            peer::Known { profiles: &profiles, secrets: &input.direct.secrets, peers: &content.bgp_peers, sessions };
         let (result, (spec, password)) = validate("BGPPeer", written, |scope| {
             check_name(name, known.peers, scope);
             peer::parse(&written.spec, &known, scope)
@@ -162,7 +171,10 @@ fn keep_profiles_in_use(present: &Content, content: &mut Content) {
 }
 
 fn accept_advertisements(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectResult> {
-    let origin = Origin::Direct;
+    if input.direct.bgp_advertisements.is_empty() {
+        return Vec::new();
+    }
+    let (origin, mut pools) = (Origin::Direct, Pools::new(&content.pools));
     let active = |name: &str| {
         let mut all = input.present.bgp_advertisements.iter();
         all.find(|adv| adv.name == name && adv.origin == origin && adv.implicit.is_none())
@@ -171,15 +183,16 @@ fn accept_advertisements(input: &AcceptInput<'_>, content: &mut Content) -> Vec<
     let mut results = Vec::new();
     for written in by_precedence(&input.direct.bgp_advertisements, |name| active(name).is_some()) {
         let (name, others) = (&written.name, &content.bgp_advertisements);
-        let known =
-            advertisement::Known { pools: &content.pools, aliases: &content.communities, peers: &peers, others };
-        let (result, spec) =
-            validate("BGPAdvertisement", written, |scope| advertisement::parse(&written.spec, &known, scope));
-        if result.error.is_some() {
+        pools.follow(others);
+        let known = advertisement::Known { pools: &pools, aliases: &content.communities, peers: &peers, others };
+        let (result, spec) = validate("BGPAdvertisement", written, |scope| {
+            written.defect.is_none().then(|| advertisement::parse(&written.spec, &known, scope))
+        });
+        let Some(spec) = spec.filter(|_| result.error.is_none()) else {
             content.bgp_advertisements.extend(active(name).cloned());
             results.push(result);
             continue;
-        }
+        };
         // A missing peer is reported, but the other peers get the routes.
         results.push(validate("BGPAdvertisement", written, |scope| advertisement::check_peers(&spec, &peers, scope)).0);
         content.bgp_advertisements.push(accepted_advertisement(name, origin, spec));
@@ -219,7 +232,7 @@ fn check_name<T>(name: &str, accepted: &[Accepted<T>], scope: &mut Scope<'_, '_>
 /// Of two objects that conflict, the active one wins, and otherwise the older one.
 fn by_precedence<T>(objects: &[Direct<T>], is_active: impl Fn(&str) -> bool) -> Vec<&Direct<T>> {
     let mut ordered: Vec<_> = objects.iter().collect();
-    ordered.sort_by_key(|object| (!is_active(&object.name), object.created, &object.name));
+    ordered.sort_by_cached_key(|&object| (!is_active(&object.name), object.created, &object.name));
     ordered
 }
 

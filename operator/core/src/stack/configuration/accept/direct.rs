@@ -5,7 +5,7 @@
 //! when the pool appears.
 
 use super::advertisements::covering;
-use super::pools::{self, Claim};
+use super::pools::{self, Claim, Claimed};
 use super::{AcceptInput, DirectResult, pool};
 use crate::address::input::notation::{self, canonical};
 use crate::stack::error::{ErrorCollector, Scope, ValidationError};
@@ -13,6 +13,7 @@ use crate::stack::input::manifests::{Direct, DirectObjects};
 use crds::condition::Reason;
 use crds::configuration::{AcceptedL2Advertisement, AcceptedPool, Content, Origin};
 use crds::{IPAddressPoolSpec, L2AdvertisementSpec};
+use std::collections::BTreeMap;
 
 /// Adds the valid direct pools and layer-2 advertisements to `content`, which holds the stack's part.
 pub(super) fn accept(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectResult> {
@@ -41,8 +42,14 @@ fn pattern_error(advertisement: &Direct<L2AdvertisementSpec>) -> Option<Validati
 }
 
 fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectResult> {
-    let mut claims: Vec<_> = content.pools.iter().flat_map(|pool| pools::claims(&pool.name, &pool.spec)).collect();
-    let active = |p: &Direct<IPAddressPoolSpec>| pool(input.present, &p.name).filter(|f| f.origin == Origin::Direct);
+    if input.direct.pools.is_empty() {
+        return Vec::new();
+    }
+    let (mut claims, mut accepted) = (Claimed::default(), Vec::new());
+    claims.add(content.pools.iter().flat_map(|pool| pools::claims(&pool.name, &pool.spec)));
+    let present = input.present.pools.iter().filter(|pool| pool.origin == Origin::Direct);
+    let present = BTreeMap::from_iter(present.map(|pool| (&pool.name, pool)));
+    let active = |wanted: &Direct<IPAddressPoolSpec>| present.get(&wanted.name).copied();
     let mut order: Vec<_> = input.direct.pools.iter().collect();
     order.sort_by_key(|p| (active(p).is_none(), p.created, &p.name));
     let mut results = Vec::new();
@@ -67,8 +74,8 @@ fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectRes
             own.clear();
         }
         if !own.is_empty() {
-            claims.extend(own);
-            content.pools.push(AcceptedPool {
+            claims.add(own);
+            accepted.push(AcceptedPool {
                 name: wanted.name.clone(),
                 origin: Origin::Direct,
                 labels: wanted.labels.clone(),
@@ -79,18 +86,28 @@ fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectRes
         }
         results.push(result("IPAddressPool", &wanted.name, errors.found.into_iter().next()));
     }
+    content.pools.append(&mut accepted);
     results
 }
 
 /// Validates a pool, including overlaps with `others`, and returns its ranges.
-fn validate(name: &str, spec: &IPAddressPoolSpec, others: &[Claim], errors: &mut ErrorCollector<'_>) -> Vec<Claim> {
+fn validate<'a>(
+    name: &'a str,
+    spec: &'a IPAddressPoolSpec,
+    others: &Claimed<'_>,
+    errors: &mut ErrorCollector<'_>,
+) -> Vec<Claim<'a>> {
     let own = pools::validate(name, spec, "spec", errors);
-    for (ours, other) in pools::overlaps(&own, others) {
+    // Only the first error of an object is reported.
+    if let Some((ours, other)) = pools::overlaps(&own).first() {
+        errors.within("spec.addresses", ours.text, Reason::PoolsOverlap, pools::overlap_text(ours, other));
+    }
+    if let Some((ours, other)) = own.iter().find_map(|ours| Some((ours, others.overlap(&ours.range)?))) {
         let text = pools::overlap_text(ours, other);
         if ours.pool == other.pool {
-            errors.within("spec.addresses", &ours.text, Reason::PoolsOverlap, text);
+            errors.within("spec.addresses", ours.text, Reason::PoolsOverlap, text);
         } else {
-            errors.between("spec.addresses", &ours.text, Reason::PoolsOverlap, text);
+            errors.between("spec.addresses", ours.text, Reason::PoolsOverlap, text);
         }
     }
     own
@@ -102,9 +119,9 @@ pub(super) fn validate_references(direct: &DirectObjects, content: &Content, res
         let found = reference("L2Advertisement", &adv.name, &adv.spec.ip_address_pools, content);
         results.push(DirectResult { error: l2_error(adv).or(found.error), ..found });
     }
-    for adv in &direct.bgp_advertisements {
-        let is_valid = |v: &&mut DirectResult| v.kind == "BGPAdvertisement" && v.name == adv.name && v.error.is_none();
-        if let Some(result) = results.iter_mut().find(is_valid) {
+    let bgp = BTreeMap::from_iter(direct.bgp_advertisements.iter().map(|adv| (&adv.name, adv)));
+    for result in results.iter_mut().filter(|result| result.kind == "BGPAdvertisement" && result.error.is_none()) {
+        if let Some(adv) = bgp.get(&result.name).copied() {
             *result = reference(result.kind, &adv.name, &adv.spec.ip_address_pools, content);
         }
     }

@@ -23,6 +23,9 @@ pub(super) fn keep(input: &AcceptInput<'_>, content: &mut Content) {
     if content.on_removal == OnRemoval::Release {
         return;
     }
+    if input.holdings.by_address.is_empty() && input.holdings.forgotten.is_empty() {
+        return;
+    }
     let offered: Vec<_> = content.pools.iter().map(Ranges::of).collect();
     let is_offered = |address: &IpAddr| offered.iter().any(|ranges| ranges.offers(*address));
     let mut left: BTreeMap<&str, BTreeSet<IpAddr>> = BTreeMap::new();

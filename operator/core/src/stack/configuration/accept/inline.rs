@@ -1,7 +1,7 @@
 //! Validates the stack's own fields, pools and layer-2 advertisements, and converts them to configuration.
 
 use super::AcceptInput;
-use super::pools::{self, Claim};
+use super::pools::{self, Claimed};
 use crate::address::input::notation::{below_start, canonical};
 use crate::stack::configuration::profile;
 use crate::stack::error::{ErrorCollector, one_of};
@@ -13,6 +13,7 @@ use crds::configuration::{
 };
 use crds::duration;
 use crds::stack::{LOG_LEVELS, LoadBalancerStackSpec};
+use resolved::InterfaceSelector;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -25,6 +26,23 @@ pub(super) fn validate(spec: &LoadBalancerStackSpec, input: &AcceptInput<'_>, er
     validate_pools(spec, input, errors);
     validate_pool_references(spec, input, errors);
     validate_settings(spec, errors);
+}
+
+/// Reports each entry whose name no object can have. The API server does not check the values of `valuesFrom`.
+pub(super) fn validate_spelling(spec: &LoadBalancerStackSpec, errors: &mut ErrorCollector<'_>) {
+    let lists: [(&str, Vec<&String>); 5] = [
+        ("pools", spec.pools.iter().map(|it| &it.name).collect()),
+        ("l2Advertisements", spec.l2_advertisements.iter().map(|it| &it.name).collect()),
+        ("bgpAdvertisements", spec.bgp_advertisements.iter().map(|it| &it.name).collect()),
+        ("bgpPeers", spec.bgp_peers.iter().map(|it| &it.name).collect()),
+        ("bfdProfiles", spec.bfd_profiles.iter().map(|it| &it.name).collect()),
+    ];
+    for (list, names) in lists {
+        for (index, name) in names.into_iter().enumerate().filter(|(_, name)| !crds::names::is_object_name(name)) {
+            let why = "is not the name of an object; write up to 253 lower case letters, digits, '-' and '.'";
+            errors.within(format!("spec.{list}[{index}].name"), name, Reason::InvalidValue, why);
+        }
+    }
 }
 
 fn validate_names(spec: &LoadBalancerStackSpec, errors: &mut ErrorCollector<'_>) {
@@ -51,29 +69,39 @@ fn validate_pools(spec: &LoadBalancerStackSpec, input: &AcceptInput<'_>, errors:
     for pool in &spec.pools {
         claims.extend(pools::validate(&pool.name, &pool.spec, &format!("spec.pools[{}]", pool.name), errors));
     }
-    for (ours, other) in pools::overlaps(&claims, &[]) {
+    for (ours, other) in pools::overlaps(&claims) {
+        if errors.is_full() {
+            return;
+        }
         let field = format!("spec.pools[{}].addresses", ours.pool);
-        errors.within(field, &ours.text, Reason::PoolsOverlap, pools::overlap_text(ours, other));
+        errors.within(field, ours.text, Reason::PoolsOverlap, pools::overlap_text(&ours, &other));
     }
     // A direct pool that is already active takes precedence.
-    let direct = active_direct_claims(input);
-    for (ours, other) in pools::overlaps(&claims, &direct) {
-        if direct.iter().any(|claim| claim.pool == other.pool) && !spec.pools.iter().any(|p| p.name == other.pool) {
+    let direct = active_direct_claims(spec, input);
+    for ours in &claims {
+        if let Some(other) = direct.overlap(&ours.range) {
             let field = format!("spec.pools[{}].addresses", ours.pool);
             let why = format!("{} (a separate IPAddressPool)", pools::overlap_text(ours, other));
-            errors.between(field, &ours.text, Reason::PoolsOverlap, why);
+            errors.between(field, ours.text, Reason::PoolsOverlap, why);
         }
     }
 }
 
-fn active_direct_claims(input: &AcceptInput<'_>) -> Vec<Claim> {
+/// The ranges of the active direct pools, except those whose name the stack has too.
+fn active_direct_claims<'a>(spec: &LoadBalancerStackSpec, input: &AcceptInput<'a>) -> Claimed<'a> {
+    let mut claimed = Claimed::default();
+    if spec.pools.is_empty() {
+        return claimed;
+    }
+    let own = BTreeSet::from_iter(spec.pools.iter().map(|pool| &pool.name));
     let is_active = |pool: &Direct<IPAddressPoolSpec>| {
         // An earlier release stored the spec as written.
         let is_same = |active: &AcceptedPool| canonical(&active.spec) == canonical(&pool.spec);
         super::pool(input.present, &pool.name).is_some_and(|p| p.origin == Origin::Direct && is_same(p))
     };
-    let pools = input.direct.pools.iter().filter(|pool| is_active(pool));
-    pools.flat_map(|pool| pools::claims(&pool.name, &pool.spec)).collect()
+    let pools = input.direct.pools.iter().filter(|pool| !own.contains(&pool.name) && is_active(pool));
+    claimed.add(pools.flat_map(|pool| pools::claims(&pool.name, &pool.spec)));
+    claimed
 }
 
 /// The pools that a reference may name: the stack's, the direct ones, and those that are draining.
@@ -104,6 +132,9 @@ fn validate_pool_references(spec: &LoadBalancerStackSpec, input: &AcceptInput<'_
     for (list, name, pools) in l2.chain(bgp) {
         let is_unknown = |pool: &&String| !known.contains(pool.as_str()) && !was_named(input.present, name, pool);
         for pool in pools.iter().filter(is_unknown) {
+            if errors.is_full() {
+                return;
+            }
             let why = format!("advertisement {name} names a pool that does not exist; {}", one_of("pools", &known));
             errors.between(format!("spec.{list}[{name}].ipAddressPools"), pool, Reason::ReferenceNotFound, why);
         }
@@ -135,8 +166,7 @@ fn validate_settings(spec: &LoadBalancerStackSpec, errors: &mut ErrorCollector<'
         errors.within("spec.speakers.metricsTLSSecret", text, Reason::InvalidValue, why);
     }
     for (index, text) in spec.speakers.iter().flat_map(|s| &s.exclude_interfaces).enumerate() {
-        if let Err(error) = regex::Regex::new(text) {
-            let why = format!("is not a regular expression: {error}; correct it (a plain name is ^name$)");
+        if let Err(why) = InterfaceSelector::ANY.clone().with_patterns([text]) {
             errors.within(format!("spec.speakers.excludeInterfaces[{index}]"), text, Reason::InvalidValue, why);
         }
     }

@@ -6,23 +6,42 @@ use crate::address::{AddressRange, is_buggy};
 use crate::stack::error::ErrorCollector;
 use crds::IPAddressPoolSpec;
 use crds::condition::Reason;
+use crds::quote::quoted;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// A range with the pool and the text that it came from.
-#[derive(Clone, Debug)]
-pub(super) struct Claim {
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Claim<'a> {
     pub(super) range: AddressRange,
-    pub(super) pool: String,
-    pub(super) text: String,
+    pub(super) pool: &'a str,
+    pub(super) text: &'a str,
+}
+
+/// The ranges of accepted pools, which do not overlap, by their first address.
+#[derive(Default)]
+pub(super) struct Claimed<'a>(BTreeMap<IpAddr, Claim<'a>>);
+
+impl<'a> Claimed<'a> {
+    pub(super) fn add(&mut self, claims: impl IntoIterator<Item = Claim<'a>>) {
+        self.0.extend(claims.into_iter().map(|claim| (claim.range.first(), claim)));
+    }
+
+    /// The lowest range that overlaps `range`.
+    pub(super) fn overlap(&self, range: &AddressRange) -> Option<&Claim<'a>> {
+        let below = self.0.range(..range.first()).next_back();
+        let candidates = below.into_iter().chain(self.0.range(range.first()..).next());
+        candidates.map(|(_, claim)| claim).find(|claim| claim.range.overlaps(range))
+    }
 }
 
 /// Validates one pool and returns its ranges. `field` is the path of its spec.
-pub(super) fn validate(
-    name: &str,
-    spec: &IPAddressPoolSpec,
+pub(super) fn validate<'a>(
+    name: &'a str,
+    spec: &'a IPAddressPoolSpec,
     field: &str,
     errors: &mut ErrorCollector<'_>,
-) -> Vec<Claim> {
+) -> Vec<Claim<'a>> {
     if spec.addresses.is_empty() {
         let why = format!("pool {name} has no addresses; give it at least one CIDR, range or address");
         errors.within(format!("{field}.addresses"), "", Reason::Incomplete, why);
@@ -56,12 +75,12 @@ pub(super) fn validate(
 }
 
 /// The ranges of a pool that was validated before.
-pub(super) fn claims(name: &str, spec: &IPAddressPoolSpec) -> Vec<Claim> {
+pub(super) fn claims<'a>(name: &'a str, spec: &'a IPAddressPoolSpec) -> Vec<Claim<'a>> {
     spec.addresses.iter().flat_map(|text| claims_of_entry(name, text).unwrap_or_default()).collect()
 }
 
-fn claims_of_entry(pool: &str, text: &str) -> Result<Vec<Claim>, RangeError> {
-    let claim = |range| Claim { range, pool: pool.to_owned(), text: text.to_owned() };
+fn claims_of_entry<'a>(pool: &'a str, text: &'a str) -> Result<Vec<Claim<'a>>, RangeError> {
+    let claim = |range| Claim { range, pool, text };
     notation::ranges(text)?.into_iter().map(|range| notation::assignable(range, text).map(claim)).collect()
 }
 
@@ -78,10 +97,16 @@ fn validate_reservations(
     name: &str,
     spec: &IPAddressPoolSpec,
     field: &str,
-    claims: &[Claim],
+    claims: &[Claim<'_>],
     errors: &mut ErrorCollector<'_>,
 ) {
-    let mut taken: Vec<(IpAddr, &str)> = Vec::new();
+    if spec.reservations.is_empty() {
+        return;
+    }
+    let listed = AddressRange::union(&Vec::from_iter(claims.iter().map(|claim| claim.range)));
+    let excluded = spec.exclude.iter().flat_map(|text| notation::ranges(text).unwrap_or_default());
+    let excluded = AddressRange::union(&Vec::from_iter(excluded));
+    let mut taken = BTreeMap::new();
     for (index, reservation) in spec.reservations.iter().enumerate() {
         let path = format!("{field}.reservations[{index}]");
         if reservation.service.split('/').filter(|part| !part.is_empty()).count() != 2 {
@@ -101,67 +126,64 @@ fn validate_reservations(
             invalid(text, format!("pool {name}: a Service can have {MAX_ADDRESSES} addresses; reserve fewer"));
         }
         for (address, text) in addresses {
-            if !claims.iter().any(|claim| claim.range.contains(address)) {
+            if !AddressRange::any_contains(&listed, address) {
                 invalid(text, format!("pool {name} does not contain it; reserve addresses of this pool only"));
                 continue;
             }
-            if let Some(by) = excluded_by(spec, address) {
+            if let Some(by) = excluded_by(spec, &excluded, address) {
                 let why = format!("pool {name} excludes it with {by}; reserve another address, or stop excluding it");
                 invalid(text, why);
             }
-            if let Some((_, other)) = taken.iter().find(|(a, service)| *a == address && *service != reservation.service)
-            {
+            let other = *taken.entry(address).or_insert(&reservation.service);
+            if *other != reservation.service {
+                let other = crds::quote::name(other);
                 let why =
                     format!("pool {name}: it is already reserved for {other}; remove one of the two reservations");
                 invalid(text, why);
             }
-            taken.push((address, &reservation.service));
         }
     }
 }
 
 /// The field that excludes `address` from the pool, if any.
-fn excluded_by(spec: &IPAddressPoolSpec, address: IpAddr) -> Option<&'static str> {
-    let mut excluded = spec.exclude.iter().flat_map(|text| notation::ranges(text).unwrap_or_default());
-    if excluded.any(|range| range.contains(address)) {
+fn excluded_by(spec: &IPAddressPoolSpec, excluded: &[AddressRange], address: IpAddr) -> Option<&'static str> {
+    if AddressRange::any_contains(excluded, address) {
         return Some("exclude");
     }
     (spec.avoid_buggy_ips == Some(true) && is_buggy(address)).then_some("avoidBuggyIPs")
 }
 
-/// Finds overlaps within `claims`, and between `claims` and `others`. The first range of each pair is from `claims`.
-pub(super) fn overlaps<'a>(claims: &'a [Claim], others: &'a [Claim]) -> Vec<(&'a Claim, &'a Claim)> {
-    let mut all: Vec<(&Claim, bool)> =
-        claims.iter().map(|c| (c, true)).chain(others.iter().map(|c| (c, false))).collect();
-    all.sort_by_key(|(claim, _)| (claim.range.first(), claim.range.last()));
+/// Finds overlaps within `claims`. The second range of each pair starts no later than the first.
+pub(super) fn overlaps<'a>(claims: &[Claim<'a>]) -> Vec<(Claim<'a>, Claim<'a>)> {
+    let mut sorted = claims.to_vec();
+    sorted.sort_by_key(|claim| (claim.range.first(), claim.range.last()));
     let mut found = Vec::new();
     // It is enough to compare each range with the earlier range that ends last.
-    let mut reach: Option<(&Claim, bool)> = None;
-    for (claim, ours) in all {
-        if let Some((before, before_ours)) = reach
-            && before.range.overlaps(&claim.range)
-            && (ours || before_ours)
-        {
-            found.push(if ours { (claim, before) } else { (before, claim) });
-        }
-        if reach.is_none_or(|(before, _)| claim.range.last() > before.range.last()) {
-            reach = Some((claim, ours));
+    let mut reach: Option<Claim<'a>> = None;
+    for claim in sorted {
+        found.extend(reach.filter(|before| before.range.overlaps(&claim.range)).map(|before| (claim, before)));
+        if reach.is_none_or(|before| claim.range.last() > before.range.last()) {
+            reach = Some(claim);
         }
     }
     found
 }
 
 /// The error message for an overlap.
-pub(super) fn overlap_text(ours: &Claim, other: &Claim) -> String {
+pub(super) fn overlap_text(ours: &Claim<'_>, other: &Claim<'_>) -> String {
     let common = ours.range.intersection(&other.range).map(|range| range.to_string()).unwrap_or_default();
     if ours.pool == other.pool {
         return format!(
-            "pool {} lists {common} twice, in {:?} and in {:?}; remove it from one of them",
-            ours.pool, ours.text, other.text
+            "pool {} lists {common} twice, in {} and in {}; remove it from one of them",
+            ours.pool,
+            quoted(ours.text),
+            quoted(other.text)
         );
     }
     format!(
-        "pool {} overlaps pool {} ({:?}) in {common}; remove these addresses from one of them",
-        ours.pool, other.pool, other.text
+        "pool {} overlaps pool {} ({}) in {common}; remove these addresses from one of them",
+        ours.pool,
+        other.pool,
+        quoted(other.text)
     )
 }

@@ -154,17 +154,19 @@ pub struct PoolChange<'a> {
 /// The change of each pool of `old`.
 #[must_use]
 pub fn pool_changes<'a>(old: &'a Content, new: &'a Content) -> Vec<PoolChange<'a>> {
-    let offered: Vec<_> = new.pools.iter().map(|pool| (pool, offered_ranges(pool))).collect();
-    let all_offered: Vec<_> = offered.iter().flat_map(|(_, ranges)| ranges).copied().collect();
+    let offered: Vec<_> = new.pools.iter().map(|pool| (pool, AddressRange::union(&offered_ranges(pool)))).collect();
+    let all_offered = AddressRange::union(&Vec::from_iter(offered.iter().flat_map(|(_, ranges)| ranges).copied()));
     let (old_reach, new_reach) = (Reach::new(old), Reach::new(new));
     // No Service follows an address into or out of the API server's pool, whose losses `of_api_server` finds.
     let is_api_server = |pool: &AcceptedPool| pool.name == ApiServerSettings::POOL;
     let change = |pool: &'a AcceptedPool| {
-        let before = offered_ranges(pool);
-        let removed = if is_api_server(pool) { Vec::new() } else { AddressRange::difference(&before, &all_offered) };
+        let before = AddressRange::union(&offered_ranges(pool));
+        let kept =
+            Vec::from_iter(before.iter().flat_map(|range| AddressRange::overlapping(&all_offered, range)).copied());
+        let removed = if is_api_server(pool) { Vec::new() } else { AddressRange::difference(&before, &kept) };
         let mut change = PoolChange { pool, successors: Vec::new(), removed, lost_ways: BTreeSet::new() };
         for (now, ranges) in offered.iter().filter(|(now, _)| is_api_server(now) == is_api_server(pool)) {
-            let shared = ranges.iter().filter(|range| before.iter().any(|former| former.overlaps(range)));
+            let shared = ranges.iter().filter(|range| !AddressRange::overlapping(&before, range).is_empty());
             let families: BTreeSet<_> = shared.map(AddressRange::family).collect();
             change.successors.extend((!families.is_empty()).then_some(*now));
             for family in families {

@@ -1,10 +1,13 @@
 //! MetalLB's configuration before 0.13: one YAML document in a ConfigMap, in which each pool names its protocol.
 
 use super::Mapped;
+use crate::address::pool_name;
 use crate::json::{self, items};
+use crate::stack::limits::Measure;
 use crate::stack::object::Kind;
 use crds::metallb::Source;
 use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
 
 /// The names that MetalLB's manifests and charts gave the ConfigMap.
 pub const NAMES: [&str; 3] = ["config", "metallb-config", "metallb"];
@@ -70,19 +73,23 @@ pub fn spelling(field: &str) -> &str {
 
 fn entries(text: &str, source: &Source) -> Result<Vec<Mapped>, String> {
     let document = parse(text)?;
+    check_counts(&document)?;
     let mut entries = Vec::new();
+    // Each name, with the last number that was appended to it.
+    let mut taken = BTreeMap::new();
     let mut add = |kind, name: &str, spec| {
-        let is_taken = |name: &str| entries.iter().any(|it: &Mapped| it.kind == kind && it.name == name);
-        let (mut unique, mut count) = (name.to_owned(), 1);
-        while is_taken(&unique) {
-            count += 1;
+        let mut unique = name.to_owned();
+        while taken.contains_key(&(kind, unique.clone())) {
+            let count = taken.entry((kind, name.to_owned())).and_modify(|count| *count += 1).or_insert(1);
             unique = format!("{name}-{count}");
         }
+        taken.insert((kind, unique.clone()), 1_usize);
         entries.push(Mapped::new(kind, unique, source.clone(), spec));
     };
 
     for (index, pool) in items(&document["address-pools"]).enumerate() {
         let name = name_of(pool).ok_or_else(|| format!("address-pools[{index}].name is missing; name the pool"))?;
+        let name = pool_name::served(&name).into_owned();
         add(Kind::IPAddressPool, &name, respell(pool, &["name", "protocol", "bgp-advertisements"]));
         for (kind, mut spec) in advertisements(pool, &name)? {
             spec["ipAddressPools"] = json!([name]);
@@ -129,6 +136,23 @@ fn parse(text: &str) -> Result<Value, String> {
     Ok(document)
 }
 
+/// The operator asks the API server about each entry, so the limits for those apply before it reads one.
+fn check_counts(document: &Value) -> Result<(), String> {
+    let count = |section: &str| items(&document[section]).count();
+    let advertisements = items(&document["address-pools"]).flat_map(|pool| items(&pool["bgp-advertisements"]));
+    for (section, measure, count) in [
+        ("address-pools", Measure::Pools, count("address-pools")),
+        ("address-pools", Measure::BGPAdvertisements, advertisements.count()),
+        ("peers", Measure::Peers, count("peers")),
+        ("bfd-profiles", Measure::BFDProfiles, count("bfd-profiles")),
+    ] {
+        if let Some(why) = measure.excess(count) {
+            return Err(format!("{section}: {why}"));
+        }
+    }
+    Ok(())
+}
+
 fn name_of(entry: &Value) -> Option<String> {
     as_text(&entry["name"]).as_str().map(str::to_owned)
 }
@@ -139,7 +163,10 @@ fn advertisements(pool: &Value, name: &str) -> Result<Vec<(Kind, Value)>, String
         Some("layer2") => Ok(vec![(Kind::L2Advertisement, json!({}))]),
         Some("bgp") if written.is_empty() => Ok(vec![(Kind::BGPAdvertisement, json!({}))]),
         Some("bgp") => Ok(written.into_iter().map(|entry| (Kind::BGPAdvertisement, respell(entry, &[]))).collect()),
-        _ => Err(format!("address-pools[{name}].protocol: {}: write layer2 or bgp", pool["protocol"])),
+        _ => Err(format!(
+            "address-pools[{name}].protocol: {}: write layer2 or bgp",
+            crds::quote::within(&pool["protocol"].to_string())
+        )),
     }
 }
 

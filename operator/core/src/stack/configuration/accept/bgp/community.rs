@@ -4,6 +4,7 @@ use super::scope::Scope;
 use crate::stack::error::one_of;
 use crds::community::CommunityAlias;
 use crds::condition::Reason;
+use std::collections::BTreeSet;
 
 const FORMAT: &str = "is not a community; write two numbers up to 65535 (65535:65282), or large: and three numbers up \
                       to 4294967295 (large:64500:1:2)";
@@ -22,6 +23,7 @@ pub(super) fn validate_alias(alias: &CommunityAlias, scope: &mut Scope<'_, '_>) 
 /// Replaces aliases by their values and removes the duplicates that result.
 pub(super) fn resolve(written: &[String], aliases: &[CommunityAlias], scope: &mut Scope<'_, '_>) -> Vec<String> {
     let mut resolved = Vec::new();
+    let known = std::cell::LazyCell::new(|| aliases.iter().map(|alias| alias.name.as_str()).collect::<BTreeSet<_>>());
     for text in written {
         let value = if text.contains(':') {
             Some(text)
@@ -30,7 +32,6 @@ pub(super) fn resolve(written: &[String], aliases: &[CommunityAlias], scope: &mu
         };
         match value {
             None => {
-                let known = aliases.iter().map(|alias| alias.name.as_str()).collect();
                 scope.conflict("communities", text, Reason::ReferenceNotFound, one_of("community aliases", &known));
             }
             Some(value) if !is_community(value) => scope.invalid("communities", value, FORMAT),

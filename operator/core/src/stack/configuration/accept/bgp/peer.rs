@@ -9,6 +9,7 @@ use crds::condition::Reason;
 use crds::configuration::Accepted;
 use crds::resolve;
 use crds::selector::certainly_overlap;
+use resolved::PeerConfig;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -24,6 +25,20 @@ pub(super) struct Known<'a> {
     pub(super) secrets: &'a Passwords,
     /// The peers accepted so far.
     pub(super) peers: &'a [Accepted<BGPPeerSpec>],
+    pub(super) sessions: &'a Sessions,
+}
+
+/// The session of each accepted peer. Each new peer is compared with all of them, so they are resolved only once.
+#[derive(Default)]
+pub(super) struct Sessions(Vec<Option<PeerConfig>>);
+
+impl Sessions {
+    /// Takes the accepted peers, of which only the last ones can be new.
+    pub(super) fn follow(&mut self, peers: &[Accepted<BGPPeerSpec>]) -> &Self {
+        let new = &peers[self.0.len()..];
+        self.0.extend(new.iter().map(|peer| resolve::session("", &peer.spec).ok()));
+        self
+    }
 }
 
 /// Returns the peer as the configuration holds it, and its password. Both are valid only if no error was reported.
@@ -44,7 +59,7 @@ pub(super) fn parse(
     if let Some(profile) = spec.bfd_profile.as_deref().filter(|name| !known.profiles.contains(name)) {
         scope.conflict("bfdProfile", profile, Reason::ReferenceNotFound, one_of("BFD profiles", known.profiles));
     }
-    if let Some(other) = duplicate(&spec, known.peers) {
+    if let Some(other) = duplicate(&spec, known) {
         let why = format!(
             "peer {} connects the same nodes to the same router, which allows only one session; remove one of the two, \
              or give them different nodeSelectors or sourceAddresses",
@@ -172,10 +187,12 @@ fn check_timers(spec: &BGPPeerSpec, scope: &mut Scope<'_, '_>) {
 }
 
 /// Finds a peer for which some node would open a session between the same two endpoints.
-fn duplicate<'a>(spec: &BGPPeerSpec, others: &'a [Accepted<BGPPeerSpec>]) -> Option<&'a Accepted<BGPPeerSpec>> {
+fn duplicate<'a>(spec: &BGPPeerSpec, known: &Known<'a>) -> Option<&'a Accepted<BGPPeerSpec>> {
     let session = resolve::session("", spec).ok()?;
-    others.iter().find(|other| {
-        certainly_overlap(&spec.node_selectors, &other.spec.node_selectors)
-            && resolve::session("", &other.spec).is_ok_and(|other| other.has_same_endpoints(&session))
-    })
+    let mut others = known.peers.iter().zip(&known.sessions.0);
+    let found = others.find(|(other, theirs)| {
+        theirs.as_ref().is_some_and(|theirs| theirs.has_same_endpoints(&session))
+            && certainly_overlap(&spec.node_selectors, &other.spec.node_selectors)
+    });
+    found.map(|(other, _)| other)
 }

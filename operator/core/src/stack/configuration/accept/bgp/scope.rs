@@ -3,7 +3,7 @@
 use crate::stack::error::ErrorCollector;
 use crate::stack::input::values::SPEC_SCHEMA;
 use crds::condition::Reason;
-use crds::{schema, selector};
+use crds::{quote, schema, selector};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::Serialize;
 use serde_json::json;
@@ -22,12 +22,17 @@ impl<'f, 'o> Scope<'f, 'o> {
 
     /// An entry of one of the stack's lists.
     pub(super) fn inline(errors: &'f mut ErrorCollector<'o>, list: &str, name: &str) -> Self {
-        Self { errors, path: format!("spec.{list}[{name}]") }
+        Self { errors, path: format!("spec.{list}[{}]", quote::name(name)) }
     }
 
     /// An entry of a list within this spec.
     pub(super) fn item(&mut self, list: &str, name: &str) -> Scope<'_, 'o> {
-        Scope { path: format!("{}.{list}[{name}]", self.path), errors: self.errors }
+        Scope { path: format!("{}.{list}[{}]", self.path, quote::name(name)), errors: self.errors }
+    }
+
+    /// See [`ErrorCollector::is_full`].
+    pub(super) const fn is_full(&self) -> bool {
+        self.errors.is_full()
     }
 
     pub(super) fn invalid(&mut self, field: &str, value: &str, why: impl ToString) {
