@@ -80,7 +80,7 @@ fn default_hold_time(lab: &Lab) -> Result<()> {
 
 fn pause_and_power_cut(lab: &Lab) -> Result<()> {
     let cluster = Cluster::prepare(lab)?;
-    // BIRD's default wait after an error. With a password, the router cannot reset a connection that it has forgotten.
+    // BIRD's default wait after an error.
     let configuration = bird(r#"password "secret";"#).replace("error wait time 1, 10;", "");
     let router = Router::<Bird>::start(lab, 2, &configuration)?;
     cluster.configure(json!({"bgpPeers": [peer("router", 2, json!({"holdTime": null, "password": "secret"}))]}))?;
@@ -101,11 +101,12 @@ fn pause_and_power_cut(lab: &Lab) -> Result<()> {
     let changes = router.route_changes(&address, since)?;
     ensure!(changes.is_empty(), "the pause changed the route: {changes:?}");
 
-    // A router without power sends no FIN.
+    // A router without power sends no FIN, and the speakers must leave it without a reset either.
     let silence = |node: &&str| Firewall::drop_segments(&lab.node(node)?.netns()?, 179);
     let cut = NODES.iter().map(silence).collect::<Result<Vec<_>>>()?;
     drop(router);
     let router = Router::<Bird>::start(lab, 2, &configuration)?;
+    all_sessions("lastError", &["its TCP does not answer"])?;
     drop(cut);
     let back = Instant::now();
     router.wait_route(&address, NODES)?;
