@@ -4,7 +4,7 @@ SHELL := bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
-PACKAGES := resolved crds operator-core operator speaker-core speaker runtime api-client pauses gitops lbstack e2e steps sim
+PACKAGES := resolved crds operator-core operator speaker-core speaker runtime api-client pauses redaction gitops lbstack e2e steps sim
 CARGO := cargo
 LOCKED ?= --locked
 # The image's binary is statically linked for the host architecture.

@@ -14,7 +14,7 @@ use self::draft::Draft;
 use self::files::Input;
 pub(crate) use self::metallb::leftovers;
 use self::notes::Notes;
-pub(crate) use self::notes::{Severity, names_secret};
+pub(crate) use self::notes::Severity;
 use self::source::Object;
 use crate::cluster::connection::Cluster;
 use crate::output;

@@ -83,12 +83,13 @@ impl Report {
         if let Some(live) = &live {
             report.add_explanations(live);
         }
+        report.redactor.spare_names();
         report
     }
 
     /// What could not be read, and why.
     pub(crate) fn unread(&self) -> impl Iterator<Item = String> {
-        self.unread.iter().map(|problem| self.redactor.text(problem))
+        self.unread.iter().map(|problem| self.redactor.message(problem))
     }
 
     /// Writes the files below `directory` into a new archive that only its owner can read. Returns their number.
@@ -129,8 +130,10 @@ impl Report {
 
     fn add_list(&mut self, name: &str, objects: anyhow::Result<Vec<Value>>, keep: fn(&Value) -> Value) {
         let Some(objects) = self.read(name, objects).filter(|objects| !objects.is_empty()) else { return };
-        objects.iter().for_each(|object| self.redactor.learn(object));
-        self.files.insert(format!("{name}.yaml"), Content::Yaml(objects.iter().map(keep).collect()));
+        objects.iter().for_each(|object| self.redactor.learn_passwords(object));
+        let kept = objects.iter().map(keep).collect();
+        self.redactor.learn_names(&kept);
+        self.files.insert(format!("{name}.yaml"), Content::Yaml(kept));
     }
 
     fn add_configuration(&mut self, cluster: &Cluster, namespace: &str) {

@@ -52,6 +52,8 @@ mod mutation;
 mod names;
 #[path = "commands/node_addresses.rs"]
 mod node_addresses;
+#[path = "commands/passwords.rs"]
+mod passwords;
 #[path = "commands/plan.rs"]
 mod plan;
 #[path = "commands/properties.rs"]

@@ -30,17 +30,21 @@ const BYTES_PER_SECOND: u64 = 20_000;
 /// Runs until shutdown. `unwatched_since` is the last renewal of the Lease by the previous leader.
 pub(crate) async fn run(context: Context, links: Arc<Links>, unwatched_since: Option<Timestamp>) -> anyhow::Result<()> {
     let api = Api::namespaced(context.client.clone(), &context.namespace);
-    let Some(mut history) = context.shutdown.run_until_cancelled(load(&api)).await else { return Ok(()) };
+    let Some(stored) = context.shutdown.run_until_cancelled(load(&api)).await else { return Ok(()) };
+    let mut history = History::read(&stored);
+    // Reading removes the excerpts that an earlier release has stored, and a quiet cluster has no other cause to write.
+    let is_outdated = history.write() != stored;
     let (mut observations, mut commits) = (links.observation.subscribe(), links.commit.subscribe());
     observations.mark_changed();
     commits.mark_changed();
 
-    let is_first = history.entries().is_empty();
+    let is_first = history == History::default();
     if is_first {
         history = History::begin(now());
     }
     let mut recorder = Recorder::new(unwatched_since.filter(|_| !is_first));
     let (mut write_at, mut not_before, mut log_limit) = (Wake::default(), Instant::now(), LogLimit::default());
+    write_at.at(is_outdated.then_some(not_before));
     loop {
         let changes = tokio::select! {
             () = context.shutdown.cancelled() => break,
@@ -83,12 +87,12 @@ fn now() -> Timestamp {
     Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default()
 }
 
-async fn load(api: &Api<ConfigMap>) -> History {
+async fn load(api: &Api<ConfigMap>) -> String {
     loop {
         match api.get_opt(HISTORY).await {
             Ok(found) => {
                 let text = found.and_then(|config_map| config_map.data?.remove(HISTORY_KEY));
-                return History::read(&text.unwrap_or_default());
+                return text.unwrap_or_default();
             }
             Err(error) => tracing::debug!(error = chain(&error), "cannot read ConfigMap {HISTORY}; retrying"),
         }
@@ -125,5 +129,32 @@ fn log(change: &Change) {
         }
         // The stack controller and the speakers log the others.
         _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::leader::Fence;
+    use crate::stub;
+    use operator_core::history::Entry;
+    use tokio::sync::mpsc;
+
+    #[tokio::test(start_paused = true)]
+    async fn stored_excerpt_is_overwritten_although_nothing_happens() {
+        let message = "ConfigMap peers, key values.yaml: is not readable as YAML: 4 | password: hunter2";
+        let stored = format!("{}\n", json!(Entry::new(Timestamp::UNIX_EPOCH, Kind::Held, "main", "", message)));
+        let (sender, mut written) = mpsc::unbounded_channel();
+        let client = stub::client(move |method, _, body| {
+            if method == "PATCH" {
+                sender.send(body["data"][HISTORY_KEY].as_str().unwrap().to_owned()).unwrap();
+            }
+            Some((200, json!({"metadata": {"name": "any", "uid": "1"}, "data": {HISTORY_KEY: stored}})))
+        });
+        tokio::spawn(run(stub::context(client, Fence::held_for_tests()), Arc::default(), None));
+
+        let text = tokio::time::timeout(WRITE_INTERVAL, written.recv()).await.unwrap().unwrap();
+        assert!(text.contains("is not readable as YAML") && !text.contains("hunter2"), "{text}");
+        assert_eq!(History::read(&text).entries().len(), 1);
     }
 }

@@ -1,6 +1,6 @@
 //! Substitutes `${VAR}` as Flux's `postBuild` does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use k8s_openapi::ByteString;
@@ -41,7 +41,7 @@ pub enum Unset {
 pub struct Variable {
     /// The path of the field that uses it.
     pub field: String,
-    /// Its name.
+    /// Its name, or `…` within a password, where a stray `${` makes a name of the password itself.
     pub name: String,
     /// `None` if a given value or a default was substituted.
     pub unset: Option<Unset>,
@@ -118,7 +118,9 @@ impl Scope<'_> {
             problems.push(Problem::Missing(Error::new(object.document.place_of(field), message)));
         }
         for (field, text, why) in mem::take(&mut pass.errors) {
-            let is_secret = object.document.kind() == "Secret" || text.contains('\n') || field.contains("assword");
+            let is_secret = object.document.kind() == "Secret"
+                || text.contains('\n')
+                || redaction::is_mentioned_in(&format!("{field} {text}"));
             let (title, text) = (object.document.title(), if is_secret { "the value" } else { &text });
             let message =
                 format!("{title}: {field}: Flux cannot substitute {text}: {why}; write $${{ for a literal ${{");
@@ -195,18 +197,20 @@ impl Pass<'_> {
         if !(has_variable(text) || (text.contains("$$") && self.scope.is_flux())) {
             return None;
         }
+        let hidden = names_in_passwords(text, field);
+        let shown = |name: &str| if hidden.contains(name) { "…".to_owned() } else { name.to_owned() };
         let expanded = expression::expand(text, &mut |name, has_default| {
             let (value, origin) = self.scope.look_up(name, has_default);
             if value.is_err() || !origin.is_empty() {
                 let unset = value.as_ref().err().copied();
-                let (name, is_default) = (name.to_owned(), value.as_ref().is_ok_and(String::is_empty));
+                let (name, is_default) = (shown(name), value.as_ref().is_ok_and(String::is_empty));
                 self.variables.push(Variable { field: field.to_owned(), name, unset, is_default, origin });
             }
             value.ok()
         });
         if let Err(why) = expanded {
             self.fail(field, text, why);
-            let name = text.split("${").nth(1)?.split(|it| !expression::is_name_character(it)).next()?.to_owned();
+            let name = shown(names(text).next()?);
             let unset = Some(Unset::Undefined);
             self.variables.push(Variable {
                 field: field.to_owned(),
@@ -222,6 +226,19 @@ impl Pass<'_> {
     fn fail(&mut self, field: &str, text: &str, why: &'static str) {
         self.errors.extend(self.scope.is_flux().then(|| (field.to_owned(), text.to_owned(), why)));
     }
+}
+
+/// The names of the variables in a text, also of malformed ones.
+fn names(text: &str) -> impl Iterator<Item = &str> {
+    let expressions = text.split("${").skip(1).map(|rest| rest.trim_start_matches('#'));
+    expressions.filter_map(|rest| rest.split(|it| !expression::is_name_character(it)).next())
+}
+
+/// The names that no message may show. `text` is the value of `field`, and may be a whole document.
+fn names_in_passwords<'a>(text: &'a str, field: &str) -> BTreeSet<&'a str> {
+    let is_password = field.rsplit('.').next().is_some_and(redaction::names_password);
+    let parts = if is_password { vec![text] } else { redaction::password_parts(text) };
+    parts.into_iter().flat_map(names).collect()
 }
 
 /// Flux substitutes in YAML that has quotes only where the original text needs them, and then parses it. So `"${ASN}"`

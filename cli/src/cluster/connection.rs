@@ -4,6 +4,7 @@ use anyhow::{Context as _, anyhow};
 use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::Client;
 use kube::api::{GetParams, ListParams};
+use kube::client::AuthError;
 use kube::core::Request;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -165,7 +166,21 @@ pub(crate) fn cause(error: &kube::Error) -> String {
     if let kube::Error::Api(status) = error {
         return status.message.clone();
     }
-    anyhow::Chain::new(error).next_back().unwrap_or(error).to_string()
+    let innermost = || anyhow::Chain::new(error).next_back().unwrap_or(error).to_string();
+    plugin_failure(error).unwrap_or_else(innermost)
+}
+
+/// Why a kubeconfig's credential plugin gave no token. kube's own errors quote the plugin's output, which may have one.
+pub(super) fn plugin_failure(error: &(dyn std::error::Error + 'static)) -> Option<String> {
+    let failure = anyhow::Chain::new(error).find_map(|cause| cause.downcast_ref::<AuthError>())?;
+    let what = if let AuthError::AuthExecRun { out, .. } = failure {
+        format!("has failed with {}", out.status)
+    } else if matches!(failure, AuthError::AuthExecParse(_) | AuthError::AuthExec(_)) {
+        "has printed no valid credential".to_owned()
+    } else {
+        return None;
+    };
+    Some(format!("the kubeconfig's credential plugin {what}; `kubectl version` shows its message"))
 }
 
 /// Builds the requests for a resource.

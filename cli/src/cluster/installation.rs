@@ -12,6 +12,7 @@ use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Announcements, Ledger};
 use operator_core::history::History;
 use operator_core::stack::configuration::active::Stored;
+use operator_core::stack::input::excerpts;
 use operator_core::stack::input::metallb::legacy;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -85,7 +86,9 @@ impl<'a> Installation<'a> {
     /// Looks in `namespace`, or else in the namespace of the active stack.
     pub(crate) fn find(cluster: &'a dyn Source, namespace: Option<&str>) -> anyhow::Result<Self> {
         let stacks = cluster.list(&api_version(), "loadbalancerstacks", namespace)?;
-        let stack = stacks.into_iter().max_by_key(|stack| stack["status"]["configuration"].is_object());
+        let mut stack = stacks.into_iter().max_by_key(|stack| stack["status"]["configuration"].is_object());
+        // The operator may be of an earlier release.
+        stack.iter_mut().filter_map(|stack| stack.get_mut("status")).for_each(excerpts::remove_all);
         let of_stack = stack.as_ref().and_then(|stack| stack["metadata"]["namespace"].as_str());
         let namespace = namespace.or(of_stack).unwrap_or(DEFAULT_NAMESPACE).to_owned();
         let stored = cluster.config_map(&namespace, object::CONFIGURATION)?;

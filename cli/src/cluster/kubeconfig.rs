@@ -10,7 +10,7 @@ use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use tokio::runtime::Builder;
 
-use super::connection::Cluster;
+use super::connection::{Cluster, plugin_failure};
 use super::tls;
 
 /// The kubeconfigs of distributions that write none to `~/.kube/config`, below the root directory.
@@ -46,6 +46,10 @@ impl ClusterArgs {
         let Some(config) = config else { return Ok(None) };
         let server = config.cluster_url.to_string().trim_end_matches('/').to_owned();
         let client = runtime.block_on(async { api_client::new(config, Timeouts::REMOTE) });
+        let client = client.map_err(anyhow::Error::from).map_err(|error| match plugin_failure(error.as_ref()) {
+            Some(failure) => anyhow!(failure),
+            None => error,
+        });
         let client = client.with_context(|| format!("cannot connect to {server}"))?;
         Ok(Some(Cluster { client, server, runtime, deadline: None }))
     }

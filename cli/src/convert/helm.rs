@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::notes::{FROM_CLUSTER, Notes};
 use super::source::{Field, Object, of_kind};
+use crate::repository::finding::repeated_key;
 use crate::repository::services::inferred::chart_of;
 
 const FLUX_GROUP: &str = "helm.toolkit.fluxcd.io";
@@ -190,8 +191,11 @@ fn merged_values(release: &Object, objects: &[Object]) -> Object {
         match yaml::parse(&source.get("name").text().unwrap_or_default(), &text) {
             Ok(documents) => {
                 for document in documents {
-                    for (key, _) in &document.duplicate_keys {
-                        source.get("name").warn(&format!("its values have the key {key} twice; the last one is used"));
+                    for (key, line) in &document.duplicate_keys {
+                        let key = repeated_key(&document, key);
+                        source
+                            .get("name")
+                            .warn(&format!("line {line} of its values gives {key} again; the last one is used"));
                     }
                     merge(&mut merged, &document.value);
                 }

@@ -8,11 +8,12 @@ use std::rc::Rc;
 
 use gitops::tree::absolute;
 use gitops::yaml::{Document, Place};
+use redaction::{is_assigned_in, names_secret};
 use serde_json::Value;
 
 use super::source::split;
 use crate::output::list;
-use crate::repository::passwords::{first_word, is_assigned_in};
+use crate::repository::passwords::first_word;
 
 pub(super) const FROM_CLUSTER: &str = "run `lbstack convert --from-cluster`, which reads what is installed";
 
@@ -23,10 +24,6 @@ pub(super) const COLD_START: &str = "without spec.nodeRules, a cluster that itse
 /// Longer values are cut in messages.
 const LONGEST_VALUE: usize = 160;
 const HIDDEN: &str = "(hidden)";
-
-/// Parts of keys that may hold a password. They are short, so that a misspelt key is caught too.
-const SECRET_WORDS: [&str; 10] =
-    ["pass", "pasw", "pw", "secret", "md5", "auth", "token", "credential", "bgp_peers", "bgppeers"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Severity {
@@ -87,16 +84,10 @@ impl Notes {
     }
 }
 
-/// Whether the value under this key may be a password.
-pub(crate) fn names_secret(key: &str) -> bool {
-    let key = key.to_lowercase().replace("passive", "");
-    SECRET_WORDS.iter().any(|word| key.contains(word))
-}
-
 /// The part of a key that a message may show.
 pub(super) fn show_key(key: &str) -> String {
     let word = first_word(key);
-    if word != key && names_secret(word) { format!("{word}...") } else { key.to_owned() }
+    if word != key && names_secret(key) { format!("{word}...") } else { key.to_owned() }
 }
 
 /// Whether a password has slipped into the value of another field: by a wrong indentation, or as part of kube-vip's

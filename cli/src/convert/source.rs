@@ -11,9 +11,15 @@ use serde_json::Value;
 
 use super::notes::{self, Notes};
 use crate::output::list;
+use crate::repository::finding::repeated_key;
+use crate::repository::schema::is_field;
 
 /// The warning for a field that no converter read.
 const NOT_CONVERTED: &str = "has no equivalent in lbstack, or is misspelt; it is left out";
+
+/// The fields beside the password of GoBGP's neighbour that no converter reads. A warning may name them.
+const UNREAD_IN_GOBGP: &str = "allowAspathLoopLocal allowOwnAs peerGroup peerType removePrivate removePrivateAs \
+    replacePeerAs routeFlapDamping sendCommunity sendSoftwareVersion";
 
 /// One object of the input, or a document that was embedded in one.
 pub(super) struct Object {
@@ -76,7 +82,7 @@ impl Object {
     }
 
     pub(super) fn root(&self) -> Field<'_> {
-        Field { object: self, path: String::new(), value: &self.document.value, is_secret: false }
+        Field { object: self, path: String::new(), value: &self.document.value, is_secret: false, peer_length: None }
     }
 
     pub(super) fn spec(&self) -> Field<'_> {
@@ -111,10 +117,10 @@ impl Object {
     /// Warns about every field that no converter read, and about duplicate keys.
     pub(super) fn report_unread(&self) {
         for (key, line) in &self.document.duplicate_keys {
-            let (place, key) = (Place { line: *line, ..self.document.place() }, notes::show_key(key));
-            self.notes.warn(format!("{place}: {}: {key}: the key appears twice; the last value is used", self.title));
+            let (place, key) = (Place { line: *line, ..self.document.place() }, repeated_key(&self.document, key));
+            self.notes.warn(format!("{place}: {}: {key} appears twice; the last value is used", self.title));
         }
-        self.root().unread().iter().for_each(|field| field.warn(NOT_CONVERTED));
+        self.root().unread().iter().for_each(|field| field.warn_of_unread());
     }
 }
 
@@ -131,13 +137,18 @@ pub(super) struct Field<'a> {
     /// Looking at the value does not count as reading the field.
     pub(super) value: &'a Value,
     is_secret: bool,
+    /// If the field lies within a peer that may have a password, the length of that peer's path.
+    peer_length: Option<usize>,
 }
 
 impl<'a> Field<'a> {
     pub(super) fn get(&self, key: &str) -> Self {
         let path = field::join(&self.path, &notes::show_key(key));
-        let is_secret = self.is_secret || notes::names_secret(key);
-        Self { object: self.object, path, value: &self.value[key], is_secret }
+        // An environment variable has its key in `name`.
+        let is_of_secret_variable = key != "name" && self.value["name"].as_str().is_some_and(redaction::names_password);
+        let is_secret = self.is_secret || is_of_secret_variable || redaction::names_secret(key);
+        let peer_length = self.peer_length.or(is_peer(self.value).then_some(self.path.len()));
+        Self { object: self.object, path, value: &self.value[key], is_secret, peer_length }
     }
 
     /// Follows keys that are separated by dots.
@@ -215,7 +226,7 @@ impl<'a> Field<'a> {
     /// A scalar as text, without surrounding spaces. The stack and the messages may show it.
     pub(super) fn text(&self) -> Option<String> {
         let text = self.exact_text()?;
-        if notes::has_stray_password(&text) {
+        if notes::has_stray_password(&text) || self.has_stray_password() {
             self.error("seems to contain a password; move that to its own field");
             return None;
         }
@@ -314,8 +325,30 @@ impl<'a> Field<'a> {
         match (self.path.as_str(), self.value) {
             ("", _) => object,
             (path, Value::Null) => format!("{object}: {path}"),
-            (path, value) => format!("{object}: {path}: {}", notes::show(value, self.is_secret)),
+            (path, value) => {
+                format!("{object}: {path}: {}", notes::show(value, self.is_secret || self.has_stray_password()))
+            }
         }
+    }
+
+    fn has_stray_password(&self) -> bool {
+        let text = self.value.as_str().unwrap_or_default();
+        self.peer_length.is_some() && redaction::is_stray_password(&self.path, text, true)
+    }
+
+    /// A typo can turn a password into a key, so a peer's key is named only if it is that of a known field.
+    fn warn_of_unread(&self) {
+        let key = self.path.rsplit('.').next().unwrap_or_default();
+        let is_known = is_field(key) || UNREAD_IN_GOBGP.split_whitespace().any(|known| known == key);
+        let (Some(length), false) = (self.peer_length, is_known) else { return self.warn(NOT_CONVERTED) };
+
+        let (peer, rest) = self.path.split_at(length);
+        let read = self.object.read.borrow().clone();
+        let known = Vec::from_iter(read.iter().filter_map(|path| Some(path.strip_prefix(peer)?.to_owned())));
+        let closest = redaction::cause::closest(rest, &known);
+        let hint = closest.map(|name| format!("; did you mean {}?", name.trim_start_matches('.'))).unwrap_or_default();
+        let (place, title) = (self.object.document.place_of(&self.path), &self.object.title);
+        self.object.notes.warn(format!("{place}: {title}: {peer}: a field {NOT_CONVERTED}{hint}"));
     }
 
     /// The outermost fields of which nothing was read.
@@ -335,6 +368,11 @@ impl<'a> Field<'a> {
         let prefix = format!("{}{separator}", self.path);
         self.object.read.borrow().range(prefix.clone()..).next().is_some_and(|path| path.starts_with(&prefix))
     }
+}
+
+/// Whether a map is a peer of MetalLB or GoBGP, which has its password among its own fields.
+fn is_peer(value: &Value) -> bool {
+    ["myASN", "peer-address", "neighborAddress"].iter().any(|key| value.get(key).is_some())
 }
 
 pub(super) fn is_empty(value: &Value) -> bool {

@@ -1,8 +1,8 @@
 //! The pods of the old products, whose flags and environment hold part of the configuration.
 
+use redaction::names_secret;
 use serde_json::Value;
 
-use super::notes::names_secret;
 use super::source::{Field, Object};
 
 /// The pod spec of a DaemonSet, Deployment or Pod, and its container with this name or image.

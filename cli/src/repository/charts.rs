@@ -94,7 +94,8 @@ impl Renderer {
         let (namespace, name) = installed_as(document);
         let name = stand_in(&prefixed_name(document).unwrap_or_else(|| name.to_owned()));
         let flags = [flags, &[format!("--namespace={}", stand_in(namespace.unwrap_or("default")))]].concat();
-        let has_secret = items(&document.value["spec"]["valuesFrom"]).any(|source| source["kind"] == "Secret");
+        let has_secret = items(&document.value["spec"]["valuesFrom"]).any(|source| source["kind"] == "Secret")
+            || redaction::is_mentioned_in(&values.to_string());
         let template = || program.template(&name, &chart, &Values { content: &values, has_secret }, &flags);
         let first = template()?;
         let second = if is_compared { template()? } else { first.clone() };

@@ -11,6 +11,7 @@ use gitops::{Accuracy, Contents, LeftOut, Object as Entry, Objects, Problem, is_
 use operator_core::address::{AddressRange, ServiceKey};
 use operator_core::simulation::Commit;
 use operator_core::stack::input::manifests::Stack;
+use operator_core::stack::input::yaml::{Budget, Cause};
 use operator_core::stack::key_names::KeyNames;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -314,13 +315,19 @@ impl Desired {
     fn add_values(&mut self) {
         let Some(stack) = self.objects.iter_mut().find(|object| object.document.kind() == STACK) else { return };
         stack.layers.retain(|layer| !layer.prefix.is_empty());
-        let strongest = stack.layers.len();
+        let (strongest, mut budget) = (stack.layers.len(), Budget::default());
         for reference in items(&stack.document.value["spec"]["valuesFrom"]) {
             let name = reference["name"].as_str().unwrap_or_default();
             let Some(source) = self.entries.find("ConfigMap", name, self.namespace.as_deref()) else { continue };
             let key = reference["valuesKey"].as_str().unwrap_or("values.yaml");
             let field = format!("data.{key}");
             self.findings.extend(text_errors(source, |found| found == field));
+
+            // The loader below reports a syntax error, with its line in the file.
+            let measured = budget.measure(source.document.value["data"][key].as_str().unwrap_or_default());
+            if let Some(error) = measured.err().filter(|error| !matches!(error.cause, Cause::Syntax(_))) {
+                return self.findings.push(Finding::error(&source.document, &field, error.to_string()));
+            }
             match source.document.embedded(&["data", key]) {
                 Some(_) if source.document.is_encrypted() => {
                     let message =

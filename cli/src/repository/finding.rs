@@ -8,6 +8,7 @@ use gitops::yaml::{self, Document, Place};
 use serde::Serialize;
 
 use crate::output::{Tone, safe};
+use crate::repository::schema::is_field;
 
 /// Whether a finding makes the command fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -91,9 +92,15 @@ pub(super) fn unset_errors(entry: &Object, matters: impl Fn(&str) -> bool) -> Ve
     errors.collect()
 }
 
+/// How a message names a key that a map has twice. A typo can turn a password into a key, except in a Service.
+pub(crate) fn repeated_key(document: &Document, key: &str) -> String {
+    if is_field(key) || document.kind() == "Service" { format!("the key {key}") } else { "a key".to_owned() }
+}
+
 pub(super) fn duplicate_keys(document: &Document) -> impl Iterator<Item = Finding> {
     document.duplicate_keys.iter().map(|(key, line)| {
-        let finding = Finding::error(document, "", format!("the key {key} is given twice; remove one"));
+        let finding =
+            Finding::error(document, "", format!("{} is given twice; remove one", repeated_key(document, key)));
         Finding { place: Place { line: *line, ..document.place() }, ..finding }
     })
 }

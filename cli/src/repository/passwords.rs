@@ -69,11 +69,6 @@ pub(crate) fn how_to_create(name: &str, namespace: &str) -> String {
     )
 }
 
-/// Whether the text gives a value to a password anywhere, even in a comment.
-pub(crate) fn is_assigned_in(text: &str) -> bool {
-    text.to_lowercase().split("password").skip(1).any(|rest| rest.trim_start_matches(' ').starts_with([':', '=']))
-}
-
 /// The first word of a key. Without a space after its colon, `password:secret` is one key.
 pub(crate) fn first_word(key: &str) -> &str {
     key.split([':', '=', ' ']).next().unwrap_or_default()

@@ -4,12 +4,14 @@
 //! implemented.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::LazyLock;
 
 use crds::names::{GROUP, VERSION};
 use crds::schema::{self, Mismatch};
 use gitops::yaml::field::join;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
 use kube::core::cel::{CompiledSchema, ErrorKind, compile_schema, validate_compiled};
+use redaction::cause::fix_of_key;
 use regex::Regex;
 use serde_json::{Map, Value, json};
 
@@ -29,6 +31,23 @@ pub(crate) struct Violation {
     pub(crate) field: String,
     /// The value, unless it is secret, and the fix.
     pub(crate) message: String,
+    /// The key of `field` that the schema lacks. It may be a password, and serves only to find the line.
+    unknown_key: Option<String>,
+}
+
+impl Violation {
+    fn new(field: &str, message: String) -> Self {
+        Self { field: field.to_owned(), message, unknown_key: None }
+    }
+
+    fn of_key(parent: &str, key: &str, message: String) -> Self {
+        Self { unknown_key: Some(key.to_owned()), ..Self::new(parent, message) }
+    }
+
+    /// The path of the line to report. No message may show it.
+    pub(crate) fn path(&self) -> String {
+        self.unknown_key.as_ref().map_or_else(|| self.field.clone(), |key| join(&self.field, key))
+    }
 }
 
 /// The schemas of all lbstack kinds.
@@ -56,13 +75,14 @@ impl Schemas {
     pub(crate) fn admit(&mut self, object: &mut Value, old: Option<&Value>) -> Vec<Violation> {
         let kind = object["kind"].as_str().unwrap_or_default();
         let Some(schema) = self.kinds.get(kind) else {
-            let message = format!("{kind:?}: is not a kind of lbstack; {}", suggest(kind, self.kinds.keys()));
-            return vec![Violation { field: "kind".to_owned(), message }];
+            let message = format!("{kind:?}: is not a kind of lbstack; {}", fix_of_key(kind, self.kinds.keys()));
+            return vec![Violation::new("kind", message)];
         };
         if let Some(fields) = object.as_object_mut() {
             fields.remove("status");
         }
-        let mut visitor = Visitor { compiled: &mut self.compiled, violations: Vec::new() };
+        let is_peer = object["kind"] == "BGPPeer";
+        let mut visitor = Visitor { is_peer, compiled: &mut self.compiled, violations: Vec::new() };
         visitor.value(schema, object, old, "");
         visitor.violations
     }
@@ -87,6 +107,8 @@ fn common_fields() -> [(&'static str, Value); 4] {
 }
 
 struct Visitor<'a> {
+    /// The object is a `BGPPeer`.
+    is_peer: bool,
     compiled: &'a mut HashMap<String, CompiledSchema>,
     violations: Vec<Violation>,
 }
@@ -139,19 +161,13 @@ impl Visitor<'_> {
             }
         }
         for (name, value) in map {
+            let Some(field) = schema::property(schema, name) else {
+                let message = format!("unknown field; {}", fix_of_key(name, properties().map(|(name, _)| name)));
+                self.violations.push(Violation::of_key(path, name, message));
+                continue;
+            };
             let path = join(path, super::passwords::first_word(name));
-            match schema::property(schema, name) {
-                Some(field) => is_sound &= self.value(field, value, old.and_then(|old| old.get(name)), &path),
-                None => {
-                    let known = properties().map(|(name, _)| name);
-                    let fix = if name.contains(':') {
-                        "put a space after the colon".to_owned()
-                    } else {
-                        suggest(name, known)
-                    };
-                    self.refuse(&path, &Value::Null, &format!("unknown field; {fix}"));
-                }
-            }
+            is_sound &= self.value(field, value, old.and_then(|old| old.get(name)), &path);
         }
         is_sound
     }
@@ -162,6 +178,7 @@ impl Visitor<'_> {
             let path = format!("{path}[{index}]");
             is_sound &= schema::items(schema).is_none_or(|schema| self.value(schema, item, None, &path));
             if let Some(identity) = identity(schema, item).filter(|identity| !seen.insert(identity.clone())) {
+                let identity = if self.may_hold_password(&path, item) { "the entry" } else { &identity };
                 self.refuse(&path, &Value::Null, &format!("{identity} is listed twice; remove or rename one"));
             }
         }
@@ -185,10 +202,29 @@ impl Visitor<'_> {
     }
 
     fn refuse(&mut self, field: &str, value: &Value, problem: &str) {
-        let is_shown = (value.is_string() || value.is_number() || value.is_boolean()) && !is_secret(field);
+        let is_shown = (value.is_string() || value.is_number() || value.is_boolean())
+            && !is_secret(field)
+            && !self.may_hold_password(field, value);
         let message = if is_shown { format!("{}: {problem}", abridged(value)) } else { problem.to_owned() };
-        self.violations.push(Violation { field: field.to_owned(), message });
+        self.violations.push(Violation::new(field, message));
     }
+
+    fn may_hold_password(&self, path: &str, value: &Value) -> bool {
+        let is_in_peer = self.is_peer || path.contains("bgpPeers");
+        redaction::find_stray_password(value, path, is_in_peer).is_some()
+    }
+}
+
+/// Whether a key is the name of a field of the stack, at any depth, or of every object. A message may name such a key.
+pub(crate) fn is_field(key: &str) -> bool {
+    fn has(schema: &JSONSchemaProps, key: &str) -> bool {
+        let mut fields = schema.properties.iter().flatten();
+        fields.any(|(name, field)| name == key || has(field, key))
+            || schema::items(schema).is_some_and(|it| has(it, key))
+    }
+
+    static STACK: LazyLock<Option<JSONSchemaProps>> = LazyLock::new(|| schema::of(super::kinds::STACK));
+    ["apiVersion", "kind", "metadata", "data", "stack"].contains(&key) || STACK.as_ref().is_some_and(|it| has(it, key))
 }
 
 /// Whether the value of a field may be a password, also one in the wrong place.
@@ -243,16 +279,6 @@ fn identity(schema: &JSONSchemaProps, item: &Value) -> Option<String> {
     }
     let keys = schema.x_kubernetes_list_map_keys.as_ref()?.iter();
     keys.map(|key| Some(format!("{key} {}", item.get(key)?))).collect::<Option<Vec<_>>>().map(list)
-}
-
-/// The fix for a name that is not among `known`.
-pub(super) fn suggest<'a>(name: &str, known: impl Iterator<Item = &'a String>) -> String {
-    let known: Vec<_> = known.collect();
-    let distance = |other: &str| strsim::damerau_levenshtein(&name.to_lowercase(), &other.to_lowercase());
-    match known.iter().min_by_key(|other| distance(other)).filter(|other| distance(other) <= 1 + other.len() / 4) {
-        Some(closest) => format!("did you mean {closest}?"),
-        None => format!("use one of {}", list(known)),
-    }
 }
 
 #[cfg(test)]

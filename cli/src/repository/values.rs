@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::kinds::{CHART, STACK, is_release};
 use crate::repository::finding::Finding;
-use crate::repository::schema::{Violation, chart};
+use crate::repository::schema::chart;
 
 /// A document that contributes to a stack's spec.
 #[derive(Clone, Debug)]
@@ -79,13 +79,10 @@ pub(crate) fn stack_of<'a>(
     }
     merge(&mut values, spec.get("values").filter(|values| values.is_object()).unwrap_or(&json!({})));
     layers.insert(0, Layer { document: release.clone(), prefix: "spec.values.stack" });
-    for Violation { field, message } in chart::check(&values) {
-        let place = place_of_value(&layers, &field).unwrap_or_else(|| release.place());
-        findings.push(Finding {
-            object: format!("values of {}", release.title()),
-            field: field.clone(),
-            ..Finding::at(place, message)
-        });
+    for violation in chart::check(&values) {
+        let place = place_of_value(&layers, &violation.path()).unwrap_or_else(|| release.place());
+        let object = format!("values of {}", release.title());
+        findings.push(Finding { object, field: violation.field, ..Finding::at(place, violation.message) });
     }
     let stack = values.get("stack").filter(|stack| !stack.is_null() && **stack != json!({}))?;
     let namespace = spec["targetNamespace"].as_str().or(release.namespace());

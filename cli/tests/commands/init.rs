@@ -98,7 +98,7 @@ fn flux_install_refuses_a_misspelt_password_also_beside_a_variable() {
         ["myASN: 1\npasword: hunter2", "myASN: ${ASN}\npasword: hunter2", "myASN: ${ASN}\npasswordSecret: hunter2"]
     {
         let checkout = Checkout::with(&[("clusters/home/.keep", ""), ("stack.txt", &stack_with_peer(fields))]);
-        checkout.run(&format!("{INIT_FLUX} --stack stack.txt")).expect(1, &["bgpPeers[0].pas"]).hides("hunter");
+        checkout.run(&format!("{INIT_FLUX} --stack stack.txt")).expect(1, &["11", "password"]).hides("hunter");
         assert!(!checkout.0.path().join("infra").exists());
     }
 }

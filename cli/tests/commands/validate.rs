@@ -24,7 +24,7 @@ fn every_error_is_reported_once_with_file_line_field_and_fix() {
     run.expect(
         1,
         &[
-            "lb/stack.yaml:6: error: LoadBalancerStack lbstack: spec.onRemovel: unknown field; did you mean onRemoval?",
+            "lb/stack.yaml:6: error: LoadBalancerStack lbstack: spec: unknown field; did you mean onRemoval?",
             "lb/stack.yaml:10: error: LoadBalancerStack lbstack: spec.pools[0].addresses[0]: \"192.0.2.9-192.0.2.1\": ",
             "lb/stack.yaml:13: error: LoadBalancerStack lbstack: spec.pools[b].addresses: ",
             "lb/stack.yaml:16: error: ",

@@ -10,6 +10,9 @@ use std::net::IpAddr;
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::stack::input::excerpts;
 
 mod observation;
 mod recorder;
@@ -132,6 +135,8 @@ impl Entry {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     entries: Vec<Entry>,
+    /// The lines that only a later release understands. They are written back, so that a rollback loses none.
+    unknown_lines: Vec<String>,
 }
 
 impl History {
@@ -139,19 +144,27 @@ impl History {
     #[must_use]
     pub fn begin(now: Timestamp) -> Self {
         let entry = Entry::new(now, Kind::Unknown, "", "", "the recording began, and no earlier outage is known");
-        Self { entries: vec![Entry { end: Some(now), ..entry }] }
+        Self { entries: vec![Entry { end: Some(now), ..entry }], unknown_lines: Vec::new() }
     }
 
-    /// Reads the ConfigMap's value. It skips a line that this release does not understand.
+    /// Reads the ConfigMap's value, without the [`excerpts`] that an earlier release has stored.
     #[must_use]
     pub fn read(text: &str) -> Self {
-        Self { entries: text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect() }
+        let mut history = Self::default();
+        for line in text.lines() {
+            if let Ok(entry) = serde_json::from_str::<Entry>(line) {
+                history.entries.push(Entry { message: excerpts::remove(&entry.message).into_owned(), ..entry });
+            } else if serde_json::from_str::<Value>(line).is_ok_and(|value| value.is_object()) {
+                history.unknown_lines.push(format!("{line}\n"));
+            }
+        }
+        history
     }
 
     /// The ConfigMap's value.
     #[must_use]
     pub fn write(&self) -> String {
-        self.entries.iter().map(Entry::line).collect()
+        self.entries.iter().map(Entry::line).chain(self.unknown_lines.iter().cloned()).collect()
     }
 
     /// All entries.

@@ -1,5 +1,6 @@
 //! Field paths as messages write them: `spec.pools[0].addresses[1]` or `spec.pools[production].addresses`.
 
+pub use redaction::join;
 use serde_json::Value;
 
 /// Maximum nesting of maps and lists.
@@ -12,11 +13,6 @@ pub enum Step<'a> {
     Key(&'a str),
     /// An item of a list.
     Index(usize),
-}
-
-/// The path of a key below `parent`.
-pub fn join(parent: &str, key: &str) -> String {
-    if parent.is_empty() { key.to_owned() } else { format!("{parent}.{key}") }
 }
 
 /// The items of a list; none for any other value.

@@ -94,8 +94,8 @@ impl<'text> Loader<'_, 'text> {
             }
             Some(Err(error)) => {
                 let line = error.marker().line();
-                Err(self
-                    .error(self.file_line(line), &format!("invalid YAML: {}{}", error.info(), hint(self.text, line))))
+                let cause = redaction::cause::of_syntax(&error);
+                Err(self.error(self.file_line(line), &format!("invalid YAML: {cause}{}", hint(self.text, line))))
             }
             None => Ok((Event::stream_end(), 0)),
         }

@@ -31,7 +31,7 @@ type Check = fn(&Child) -> anyhow::Result<()>;
 /// The values of a release.
 pub(super) struct Values<'a> {
     pub(super) content: &'a Value,
-    /// Whether some come from a Secret, so that Helm's errors must stay hidden.
+    /// Whether some are passwords or come from a Secret, so that Helm's errors must stay hidden.
     pub(super) has_secret: bool,
 }
 
@@ -134,7 +134,9 @@ impl Helm {
             "it failed, and its message is hidden because it may quote a secret"
         );
         let errors = fs::read_to_string(errors.path())?;
-        Err(anyhow!("{}", errors.split_once("Error: ").map_or(errors.as_str(), |it| it.1).trim()))
+        Err(anyhow!(redaction::cause::of_program(
+            errors.split_once("Error: ").map_or(errors.as_str(), |it| it.1).trim()
+        )))
     }
 }
 

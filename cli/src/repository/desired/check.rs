@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::{Desired, Object};
 use crate::repository::finding::Finding;
 use crate::repository::kinds::STACK;
-use crate::repository::schema::{Schemas, Violation, is_secret};
+use crate::repository::schema::{Schemas, is_secret};
 
 impl Desired {
     /// Checks each object by itself and sets its defaults. `old` is the state that this one replaces.
@@ -21,7 +21,10 @@ impl Desired {
             let old = old.and_then(|old| old.object(object.document.kind(), object.document.name()));
             let mut violations = schemas.admit(&mut object.document.value, old.map(|old| &old.document.value));
             violations.retain(|violation| violation.field != "metadata.name" || !object.is_of_config_map());
-            found.extend(violations.into_iter().map(|Violation { field, message }| object.error(&field, message)));
+            for violation in violations {
+                let place = object.place_of(&violation.path());
+                found.push(Finding { place, ..object.error(&violation.field, violation.message) });
+            }
             found.extend(check_values(object, schemas));
             found.extend(check_namespace(object, self.namespace.as_deref()));
         }
@@ -99,10 +102,11 @@ fn check_values(stack: &Object, schemas: &mut Schemas) -> Vec<Finding> {
         let mut object =
             json!({"apiVersion": api_version, "kind": STACK, "metadata": {"name": "values"}, "spec": values.value});
         remove_leading_zeros(&mut object["spec"]);
-        for Violation { field, message } in schemas.admit(&mut object, None) {
-            let field = field.trim_start_matches("spec").trim_start_matches('.');
-            let object = format!("values of {}", stack.document.title());
-            found.push(Finding { object, ..Finding::error(values, field, message) });
+        for violation in schemas.admit(&mut object, None) {
+            let within = |path: &str| path.trim_start_matches("spec").trim_start_matches('.').to_owned();
+            let (object, place) =
+                (format!("values of {}", stack.document.title()), values.place_of(&within(&violation.path())));
+            found.push(Finding { object, field: within(&violation.field), ..Finding::at(place, violation.message) });
         }
     }
     found

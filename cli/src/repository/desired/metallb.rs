@@ -5,12 +5,12 @@ use gitops::Object as Entry;
 use gitops::yaml::Document;
 use gitops::yaml::field::follow;
 use operator_core::stack::input::metallb::{Mapped, is_metallb, legacy};
+use redaction::cause::fix_of_key;
 use serde_json::Value;
 
 use super::{Desired, Object, secrets, text_errors};
 use crate::repository::finding::Finding;
 use crate::repository::kinds::is_core;
-use crate::repository::schema::suggest;
 
 /// The kinds of MetalLB's group that configure no address.
 const OTHER_KINDS: [&str; 4] = ["MetalLB", "ServiceL2Status", "ServiceBGPStatus", "ConfigurationState"];
@@ -73,11 +73,10 @@ impl Desired {
             self.findings.push(Finding::error(document, "apiVersion", message));
         }
 
-        let known = Vec::from_iter(kind.fields().map(str::to_owned));
-        for field in mapped.unknown_fields.iter().filter(|_| !is_unmanaged) {
-            let field = crate::repository::passwords::first_word(field);
-            let message = format!("unknown field; {}", suggest(field, known.iter()));
-            self.findings.push(Finding::error(document, &format!("spec.{field}"), message));
+        for key in mapped.unknown_fields.iter().filter(|_| !is_unmanaged) {
+            let finding =
+                Finding::error(document, "spec", format!("unknown field; {}", fix_of_key(key, kind.fields())));
+            self.findings.push(Finding { place: document.place_of(&format!("spec.{key}")), ..finding });
         }
 
         let mut manifest = mapped.manifest();

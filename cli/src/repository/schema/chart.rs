@@ -9,12 +9,14 @@ use crds::schema::{Mismatch, mismatch};
 use gitops::substitute::has_variable;
 use gitops::yaml::field::{items, join};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
+use redaction::cause::fix_of_key;
 use regex::Regex;
 use serde_json::{Map, Value, json};
 
-use super::{Violation, fix, suggest, unmatched_pattern};
+use super::{Violation, fix, unmatched_pattern};
 use crate::output::list;
 use crate::repository::kinds::CHART;
+use crate::repository::passwords::first_word;
 
 static SCHEMA: LazyLock<Value> = LazyLock::new(|| {
     serde_json::from_str(include_str!("../../../../charts/lbstack/values.schema.json")).unwrap_or_default()
@@ -30,7 +32,7 @@ pub(crate) fn check(values: &Value) -> Vec<Violation> {
 fn visit(schema: &Value, value: &Value, path: &str, violations: &mut Vec<Violation>) {
     let schema = schema["$ref"].as_str().and_then(|to| SCHEMA.pointer(to.trim_start_matches('#'))).unwrap_or(schema);
     if let Some(message) = problem(schema, value).filter(|_| !is_of_stack(path)) {
-        return violations.push(Violation { field: path.to_owned(), message });
+        return violations.push(Violation::new(path, message));
     }
 
     for (index, item) in items(value).enumerate() {
@@ -38,8 +40,7 @@ fn visit(schema: &Value, value: &Value, path: &str, violations: &mut Vec<Violati
     }
     let Some(map) = value.as_object() else { return };
     for (key, inner) in map {
-        // Without a space after its colon, `password:secret` is one key. Only its first word may be shown.
-        let field = join(path, key.split([':', '=', ' ']).next().unwrap_or_default());
+        let field = join(path, first_word(key));
         let property = schema["properties"].get(key).unwrap_or(&schema["additionalProperties"]);
         if *property != false {
             visit(property, inner, &field, violations);
@@ -50,8 +51,7 @@ fn visit(schema: &Value, value: &Value, path: &str, violations: &mut Vec<Violati
         if is_of_stack(path) && (!inner.is_null() || key.contains(':')) {
             continue;
         }
-        let refusal = if path.is_empty() { top_level(key, inner) } else { Some(unknown(schema, key)) };
-        violations.extend(refusal.map(|message| Violation { field, message }));
+        violations.extend(if path.is_empty() { top_level(key, inner) } else { Some(unknown(schema, path, key)) });
     }
 }
 
@@ -91,13 +91,14 @@ fn problem(schema: &Value, value: &Value) -> Option<String> {
     missing.map(|key| format!("lacks {key}; add it")).or_else(|| unmatched_pattern(&single, value))
 }
 
-fn unknown(schema: &Value, key: &str) -> String {
+fn unknown(schema: &Value, parent: &str, key: &str) -> Violation {
     let known = schema["properties"].as_object().into_iter().flat_map(Map::keys);
-    format!("the chart has no such value; {}", suggest(key, known))
+    Violation::of_key(parent, key, format!("the chart has no such value; {}", fix_of_key(key, known)))
 }
 
 /// Why the chart refuses a top-level key that is not among its values, if it does.
-fn top_level(key: &str, value: &Value) -> Option<String> {
+fn top_level(key: &str, value: &Value) -> Option<Violation> {
+    let named = |message: &str| Some(Violation::new(key, message.to_owned()));
     let stack_fields = &SCHEMA["definitions"]["stack"]["properties"];
     let misplaced = match key {
         "spec" => Vec::from_iter(value.as_object().into_iter().flat_map(Map::keys).map(String::as_str)),
@@ -106,7 +107,10 @@ fn top_level(key: &str, value: &Value) -> Option<String> {
     let fields = misplaced.into_iter().filter(|field| stack_fields.get(field).is_some());
     let fields = Vec::from_iter(fields.map(|field| format!("stack.{field}")));
     if !fields.is_empty() {
-        return Some(format!("the chart takes the stack's fields under the key stack; move this to {}", list(fields)));
+        return named(&format!(
+            "the chart takes the stack's fields under the key stack; move this to {}",
+            list(fields)
+        ));
     }
 
     // The schema lets some keys of other charts through, and `templates/refused-values.yaml` refuses them with a hint.
@@ -116,17 +120,13 @@ fn top_level(key: &str, value: &Value) -> Option<String> {
     match (key, pattern) {
         ("all-crds", _) => None,
         ("nameOverride" | "fullnameOverride", _) if is_empty || value == CHART => None,
-        ("nameOverride" | "fullnameOverride", _) => {
-            Some("the names of lbstack's objects are fixed; remove it".to_owned())
-        }
+        ("nameOverride" | "fullnameOverride", _) => named("the names of lbstack's objects are fixed; remove it"),
         (_, Some(of_metallb)) if of_metallb.is_match("configInline") && !["networkpolicies", "tls"].contains(&key) => {
-            Some(
-                "belongs to MetalLB's chart; run `lbstack convert FILE` and put the printed spec under stack"
-                    .to_owned(),
-            )
+            named("belongs to MetalLB's chart; run `lbstack convert FILE` and put the printed spec under stack")
         }
         (_, Some(_)) if is_empty => None,
-        _ => Some(unknown(&SCHEMA, key)),
+        (_, Some(_)) => Some(Violation::new(key, unknown(&SCHEMA, "", key).message)),
+        (_, None) => Some(unknown(&SCHEMA, "", key)),
     }
 }
 
@@ -157,9 +157,9 @@ mod tests {
             ("spec: {approved: change-1}", "spec: ", "move this to stack.approved"),
             ("approved: change-1", "approved: ", "move this to stack.approved"),
             ("stack.approved: change-1", "stack.approved: ", "move this to stack.approved"),
-            ("stak: {}", "stak: ", "did you mean stack?"),
-            ("stack: {polls: null}", "stack.polls: ", "did you mean pools?"),
-            ("operator: {replica: 3}", "operator.replica: ", "did you mean replicas?"),
+            ("stak: {}", ": the chart has no", "did you mean stack?"),
+            ("stack: {polls: null}", "stack: the chart has no", "did you mean pools?"),
+            ("operator: {replica: 3}", "operator: the chart has no", "did you mean replicas?"),
             ("operator: {leaseSeconds: 5}", "operator.leaseSeconds: ", "must be 10 or more"),
             ("operator: {env: [{value: a}]}", "operator.env[0]: ", "lacks name; add it"),
             ("image: {tag: 1.5}", "image.tag: ", "put it in quotes"),

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::Service;
 use crate::repository::finding::Finding;
-use crate::repository::schema::{OTHER_METADATA, suggest};
+use crate::repository::schema::OTHER_METADATA;
 
 const SPEC_FIELDS: &str = "allocateLoadBalancerNodePorts clusterIP clusterIPs externalIPs externalName \
     externalTrafficPolicy healthCheckNodePort internalTrafficPolicy ipFamilies ipFamilyPolicy loadBalancerClass \
@@ -27,7 +27,7 @@ pub(super) fn unknown_fields(document: &Document) -> Vec<Finding> {
         let known: Vec<_> = known.split_whitespace().map(str::to_owned).collect();
         let fields = follow(&document.value, path).1.and_then(Value::as_object).into_iter().flatten();
         for (name, _) in fields.filter(|(name, _)| !known.contains(name) && *name != "sops") {
-            let message = format!("unknown field; {}", suggest(name, known.iter()));
+            let message = format!("unknown field; {}", redaction::cause::fix_of_key(name, known.iter()));
             found.push(Finding::error(document, &join(path, name), message).into_warning());
         }
     }

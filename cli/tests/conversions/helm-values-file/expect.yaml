@@ -9,5 +9,5 @@ stack:
     controlPlane: false
     nodeSelector: {example.com/edge: "true"}
     annotations: {example.com/team: net}
-must_warn: [pasword, extraEnvVars, "auto-asign: false", 'protocol: "l2"', bgp-advertisements]
+must_warn: ["did you mean password?", extraEnvVars, "auto-asign: false", 'protocol: "l2"', bgp-advertisements]
 must_not_warn: [hidden-word]

@@ -12,6 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::observation::{Commit, NodeState, Observation, Routes, Service};
 use super::{Entry, History, Kind, PODS_STAY_LISTED};
 use crate::address::ServiceKey;
+use crate::stack::input::excerpts;
 use crate::text::{listed, named};
 
 /// A Service must work for this long before a failure is an outage, and before a further one is another outage. The reports
@@ -85,8 +86,11 @@ impl Recorder {
     pub fn observe_commit(history: &mut History, commit: &Commit, now: Timestamp) -> Vec<Change> {
         let last = history.entries.iter().rev().find_map(|entry| entry.configuration);
         let mut log = Log { history, now, changes: Vec::new() };
-        let held =
-            commit.held.iter().map(|(revision, why)| Entry::new(now, Kind::Held, revision, &why.reason, &why.message));
+        // Just after an upgrade, the stack's status is still that of the earlier release.
+        let held = commit
+            .held
+            .iter()
+            .map(|(revision, why)| Entry::new(now, Kind::Held, revision, &why.reason, excerpts::remove(&why.message)));
         log.set_lasting(Kind::Held, held.collect());
 
         if let Some(applied) = commit.applied.as_ref().filter(|applied| Some(applied.number) != last) {

@@ -152,7 +152,7 @@ fn new_leader_finds_a_move_in_the_condition_of_the_service() {
 fn flapping_service_pushes_out_only_its_own_entries() {
     let outage =
         |second, subject| Entry { end: Some(at(second)), ..Entry::new(at(second), Kind::Outage, subject, "", "") };
-    let mut history = History { entries: vec![outage(0, "quiet/db"), outage(1, "quiet/db")] };
+    let mut history = History { entries: vec![outage(0, "quiet/db"), outage(1, "quiet/db")], ..History::default() };
     history.entries.extend((2..5_000).map(|second| outage(second, "shop/web")));
     history.trim(at(5_000));
 
@@ -168,8 +168,10 @@ fn entries_of_more_than_a_week_ago_go_before_a_recent_one() {
     let outage =
         |second, name: &str| Entry { end: Some(at(second)), ..Entry::new(at(second), Kind::Outage, name, "", "") };
     let now = 30 * 86_400;
-    let mut history =
-        History { entries: (0..3_000).map(|number| outage(number, &format!("preview/{number}"))).collect() };
+    let mut history = History {
+        entries: (0..3_000).map(|number| outage(number, &format!("preview/{number}"))).collect(),
+        ..History::default()
+    };
     history.entries.extend([outage(now - 3_600, "shop/web"), outage(now, "shop/web")]);
     history.trim(at(now));
     assert_eq!(history.entries().iter().filter(|entry| entry.subject == "shop/web").count(), 2);
@@ -207,8 +209,19 @@ fn held_commit_ends_when_its_configuration_becomes_active() {
 }
 
 #[test]
-fn stored_line_is_read_whole_and_an_unknown_one_is_skipped() {
+fn stored_line_is_read_whole_and_an_unknown_one_is_kept() {
     let line = r#"{"start":"2027-01-05T02:00:00Z","end":"2027-01-05T02:00:00Z","kind":"Move","subject":"shop/web","reason":"Drained","message":"m","addresses":"192.0.2.1","nodes":["a","b"],"followsDropped":true}"#;
-    let history = History::read(&format!("{line}\n{}\n", line.replace("Move", "Later")));
-    assert_eq!(history.write(), format!("{line}\n"));
+    let stored = format!("{line}\n{}\n", line.replace("Move", "Later"));
+    let history = History::read(&stored);
+    assert_eq!((history.entries().len(), history.write()), (1, stored));
+}
+
+#[test]
+fn stored_excerpt_is_removed_and_its_entry_stays() {
+    let start = "LoadBalancerStack lbstack: ConfigMap peers, key values.yaml: is not readable as YAML: ";
+    let entry = Entry::new(at(0), Kind::Held, "main", "InvalidValue", format!("{start}4 | password: hunter2…"));
+    let history = History::read(&entry.line());
+    let [read] = history.entries() else { panic!("{history:?}") };
+    assert!(read.message.starts_with(start) && !history.write().contains("hunter2"), "{read:?}");
+    assert_eq!(Entry { message: entry.message.clone(), ..read.clone() }, entry);
 }

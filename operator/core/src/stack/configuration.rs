@@ -260,9 +260,6 @@ fn merged(
     stack.spec.as_ref().map_err(Clone::clone)?;
     // Merge the raw spec: an empty list in it overrides the values, but the typed form would omit it.
     let documents = documents(manifests, stack)?;
-    if let Some(why) = Measure::BytesOfValues.excess(documents.iter().map(|document| document.yaml.len()).sum()) {
-        return Err(Box::new(ValidationError::new(stack.title(), "spec.valuesFrom", Reason::InvalidValue, why)));
-    }
     let mut spec = merge(&stack.title(), &stack.object["spec"], &documents)?;
     profile::resolve(&mut spec);
     // The API server refuses leading zeros in a stack, but 0.1.0 accepted them in values.

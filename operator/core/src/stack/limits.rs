@@ -8,8 +8,6 @@
 pub(crate) enum Measure {
     /// The configuration as JSON.
     Bytes,
-    /// The text of all documents of `valuesFrom`.
-    BytesOfValues,
     Pools,
     /// The ranges in `addresses` and `exclude`.
     Ranges,
@@ -34,7 +32,6 @@ impl Measure {
         match self {
             // A ConfigMap holds 1 MiB. The rest is for the turns of a rollout, and for the nodes that are taken out.
             Self::Bytes => (1_000_000, "bytes", "join ranges, or list fewer entries"),
-            Self::BytesOfValues => (1_048_576, "bytes of values", "join ranges, or list fewer entries"),
             Self::Pools => (2_000, "pools", "join pools, or remove some"),
             Self::Ranges => (50_000, "ranges", "join ranges, or remove some"),
             Self::Networks => (262_144, "/24 networks with avoidBuggyIPs", "use smaller ranges, or turn that off"),

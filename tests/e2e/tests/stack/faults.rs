@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::invalid_spec_stalls_immediately_and_keeps_the_active_configuration @shared", invalid_specs_stall),
     ("bad_commit_fails_fast_and_the_last_good_configuration_survives_a_restart", bad_commit),
+    ("broken_values_are_located_and_their_password_is_not_quoted @shared", broken_values),
     ("long::second_or_misplaced_stack_stalls_and_the_older_one_stays_active @shared", other_stacks_stall),
     ("long::direct_object_reports_its_error_and_recovers @shared", direct_object_errors),
     ("long::exhausted_pool_makes_the_stack_unready_under_the_strict_policy @shared", exhausted_pool),
@@ -66,7 +67,11 @@ fn table() -> Vec<Faulty> {
             pools(json!({"name": "second", "addresses": ["192.168.33.230-192.168.33.250"]})),
             &["second", "production", "192.168.33.230-192.168.33.239"],
         ),
-        from_values("UnknownField", "pools: [{name: third, adresses: [192.168.33.245]}]", &["pools[0].adresses"]),
+        from_values(
+            "UnknownField",
+            "pools: [{name: third, adresses: [192.168.33.245]}]",
+            &["line 1, column 23: pools[0]", "did you mean addresses?"],
+        ),
         // Adjacent rows must differ in their reason, because the test waits for the reason to change.
         from_values("InvalidValue", "drainFor: 0s", &[": drainFor", "0s", "at most 24h"]),
         faulty(
@@ -134,6 +139,25 @@ fn invalid_specs_stall(lab: &Lab) -> Result<()> {
     platform.restore()?;
     lab.kubectl(&["delete", "-n", NAMESPACE, "ipaddresspool/foreign", "configmap/values-faulty"])?;
     canary.ensure_undisturbed()
+}
+
+fn broken_values(lab: &Lab) -> Result<()> {
+    let platform = crate::installed(lab)?;
+    lab.apply(&values("values-faulty", "bgpPeers:\n  - name: tor\n    password: hunter2\n   myASN: 64500\n"))?;
+    platform.replace_spec(&with("valuesFrom", json!([{"name": "values-faulty"}])))?;
+    let (_, message) = platform.wait_stalled("InvalidValue", REPORT_TIMEOUT)?;
+    ensure!(message.contains("values.yaml, line 4, column 4: is not valid YAML"), "{message}");
+
+    for objects in ["lbs", "events", "configmap/lbstack-history"] {
+        let text = until("the error to be published", DEFAULT_TIMEOUT, || {
+            let text = lab.get_json(&[objects, "-n", NAMESPACE])?.to_string();
+            ensure!(text.contains("line 4, column 4"), "{objects}: {text}");
+            Ok(text)
+        })?;
+        ensure!(!text.contains("hunter2"), "{objects}: {text}");
+    }
+    platform.restore()?;
+    lab.kubectl(&["delete", "-n", NAMESPACE, "configmap/values-faulty"]).map(drop)
 }
 
 /// Delivers the error through git and Flux, then restarts the operator.

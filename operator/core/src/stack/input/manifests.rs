@@ -1,13 +1,15 @@
 //! Reads what users wrote: the stack, its values and the separate objects.
 
+use super::fields::{self, Fault};
 use super::metallb::{Snapshot, is_metallb};
 use super::password::{self, Passwords};
-use super::values::Document;
+use super::values::{Document, SPEC_SCHEMA};
 use crate::json::{self, text};
 use crate::stack::error::ValidationError;
 use crate::stack::object::{Kind, is_ours, is_taken_over};
 use crds::condition::Reason;
 use crds::names::annotation;
+use crds::schema;
 use crds::stack::ValuesReference;
 use crds::{
     BFDProfileSpec, BGPAdvertisementSpec, BGPPeerSpec, CommunitySpec, IPAddressPoolSpec, L2AdvertisementSpec,
@@ -65,7 +67,7 @@ impl Stack {
     pub fn read(object: &Value) -> Self {
         let metadata = &object["metadata"];
         let name = text(&metadata["name"]);
-        let spec: Result<LoadBalancerStackSpec, _> = typed(&object["spec"]).map_err(|error| unreadable(&name, &error));
+        let spec = stack_spec(&object["spec"]).map_err(|fault| Box::new(spec_error(&title(&name), fault)));
         let is_disabled = metadata["annotations"][annotation::RECONCILE] == "disabled";
         Self {
             object: object.clone(),
@@ -94,13 +96,27 @@ fn title(stack: &str) -> String {
     format!("LoadBalancerStack {stack}")
 }
 
-fn unreadable(stack: &str, error: &serde_json::Error) -> Box<ValidationError> {
-    Box::new(ValidationError::new(
-        title(stack),
-        "spec",
-        Reason::InvalidValue,
-        format!("cannot be read: {error}; correct it"),
-    ))
+fn stack_spec(spec: &Value) -> Result<LoadBalancerStackSpec, Fault> {
+    if spec.is_null() {
+        return Ok(LoadBalancerStackSpec::default());
+    }
+    fields::check_strays(&SPEC_SCHEMA, spec, false)?;
+    fields::typed(&SPEC_SCHEMA, spec)
+}
+
+/// The error is one of the spec as a whole, because nothing else of it can be read.
+fn spec_error(object: &str, fault: Fault) -> ValidationError {
+    ValidationError::new(object, "spec", fault.reason, format!("cannot be read at {}: {}", fault.known_path, fault.why))
+}
+
+/// The error of a peer in which another field has swallowed the password.
+fn stray_password(kind: Kind, object: &Value) -> Option<ValidationError> {
+    if kind != Kind::BGPPeer {
+        return None;
+    }
+    let peer = schema::items(schema::property(&SPEC_SCHEMA, "bgpPeers")?)?;
+    let Fault { known_path, reason, why, .. } = fields::check_strays(peer, &object["spec"], true).err()?;
+    Some(ValidationError::new(format!("{kind} {}", json::name(object)), format!("spec.{known_path}"), reason, why))
 }
 
 /// An object that a user created as a separate resource.
@@ -144,7 +160,8 @@ impl DirectObjects {
             Kind::IPAddressPool => self.pools.push(with_defect(object, defect)),
             Kind::L2Advertisement => self.l2_advertisements.push(with_defect(object, defect)),
             Kind::BGPAdvertisement => self.bgp_advertisements.push(with_defect(object, defect)),
-            Kind::BGPPeer => self.bgp_peers.push(with_defect(object, defect)),
+            // The API server's refusal would quote a stray password.
+            Kind::BGPPeer => self.bgp_peers.push(with_defect(object, stray_password(kind, object).or(defect))),
             Kind::BFDProfile => self.bfd_profiles.push(with_defect(object, defect)),
             Kind::Community => self.communities.push(with_defect(object, defect)),
             Kind::CustomResourceDefinition
@@ -202,10 +219,11 @@ fn direct<T: DeserializeOwned>(
 
 fn read_direct<T: DeserializeOwned>(kind: Kind, object: &Value) -> Option<Direct<T>> {
     match typed(&object["spec"]) {
-        Ok(spec) => Some(with_spec(object, spec)),
+        Ok(spec) => Some(Direct { defect: stray_password(kind, object), ..with_spec(object, spec) }),
         Err(error) => {
             // The current schema rejects such objects, but an older one may have admitted it.
-            tracing::warn!(%kind, object = json::name(object), %error, "ignoring an unreadable object");
+            let error = redaction::cause::of_type(&error);
+            tracing::warn!(%kind, object = json::name(object), error, "ignoring an unreadable object");
             None
         }
     }
@@ -239,18 +257,17 @@ fn typed<T: DeserializeOwned>(value: &Value) -> serde_json::Result<T> {
 }
 
 /// The documents that `valuesFrom` names, in order. A missing one is an error unless it is optional.
-pub(crate) fn documents(
-    manifests: &(impl Manifests + ?Sized),
+pub(crate) fn documents<'a>(
+    manifests: &'a (impl Manifests + ?Sized),
     stack: &Stack,
-) -> Result<Vec<Document>, Box<ValidationError>> {
+) -> Result<Vec<Document<'a>>, Box<ValidationError>> {
     let mut documents = Vec::new();
     let references = stack.spec.as_ref().map(|spec| &spec.values_from[..]).unwrap_or_default();
     for (index, reference) in references.iter().enumerate() {
         let key = reference.values_key.as_deref().unwrap_or("values.yaml");
         let config_map = manifests.of_kind(Kind::ConfigMap).find(|found| found["metadata"]["name"] == *reference.name);
         match config_map.and_then(|found| found["data"][key].as_str()) {
-            Some(yaml) => documents
-                .push(Document { origin: format!("ConfigMap {}, key {key}", reference.name), yaml: yaml.to_owned() }),
+            Some(yaml) => documents.push(Document { origin: format!("ConfigMap {}, key {key}", reference.name), yaml }),
             None if reference.optional.unwrap_or(false) => {}
             None => return Err(Box::new(missing(stack, index, reference, (key, config_map.is_some())))),
         }

@@ -32,7 +32,7 @@ pub struct Mapped {
     pub labels: Value,
     /// The spec, with the defaults of lbstack's CRD.
     pub spec: Value,
-    /// The fields of the user's spec that MetalLB does not have. They are left out.
+    /// The fields of the user's spec that MetalLB does not have. They are left out. A key may be a password.
     pub unknown_fields: Vec<String>,
     /// Why lbstack's CRD refuses that spec. Only the operator asks the API server.
     pub refusal: Option<String>,
@@ -131,9 +131,22 @@ impl Mapped {
     #[must_use]
     pub fn note(&self) -> Option<String> {
         if !self.unknown_fields.is_empty() {
-            return Some(format!("lbstack ignores {}", self.unknown_fields.join(", ")));
+            return Some(self.ignored_fields());
         }
         (self.kind == Kind::BGPPeer && may_be_distant(&self.spec)).then(|| DISTANT_PEER.to_owned())
+    }
+
+    /// A typo can turn a password into a key, so the keys of a peer and of the ConfigMap are not named.
+    fn ignored_fields(&self) -> String {
+        let is_legacy = matches!(self.source, Source::ConfigMap(_));
+        if !is_legacy && self.kind != Kind::BGPPeer {
+            return format!("these fields have no effect: {}", self.unknown_fields.join(", "));
+        }
+
+        let fields = crds::metallb::Kind::named(self.kind.as_str()).into_iter().flat_map(|kind| kind.fields());
+        let known = fields.map(|field| if is_legacy { legacy::spelling(field) } else { field });
+        let key = self.unknown_fields.first().map_or("", String::as_str);
+        format!("an unknown field has no effect; {}", redaction::cause::fix_of_key(key, known))
     }
 }
 

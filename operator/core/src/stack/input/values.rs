@@ -2,8 +2,10 @@
 //!
 //! Maps are merged, lists of named entries are merged by name, and everything else is replaced. A later document
 //! overrides an earlier one, and the spec overrides all of them. An unknown key is an error, and a key without a value
-//! counts as unset.
+//! counts as unset. The documents may hold passwords, so an error gives the line and quotes nothing.
 
+use super::fields::{self, Fault};
+use super::yaml::{self, Budget, Measured};
 use crate::stack::error::ValidationError;
 use crds::condition::Reason;
 use crds::{LoadBalancerStackSpec, schema};
@@ -12,13 +14,13 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::sync::LazyLock;
 
-/// One document of values.
-#[derive(Clone, Debug)]
-pub struct Document {
+/// One document of values. It may hold a password, so it is not `Debug`.
+#[derive(Clone)]
+pub struct Document<'a> {
     /// Where it comes from, for messages: `ConfigMap lbstack-values, key values.yaml`.
     pub origin: String,
     /// Its text.
-    pub yaml: String,
+    pub yaml: &'a str,
 }
 
 /// The schema of the stack's spec.
@@ -29,68 +31,72 @@ pub(crate) static SPEC_SCHEMA: LazyLock<JSONSchemaProps> = LazyLock::new(|| {
 /// Merges `documents` in order, and then `spec`. `object` names the stack in messages.
 ///
 /// # Errors
-/// The first error found: malformed YAML, an unknown key, or a value of the wrong type.
+/// The first error found: YAML that is malformed or too large, an unknown key, or a value of the wrong type.
 pub fn merge(
     object: &str,
     spec: &Value,
-    documents: &[Document],
+    documents: &[Document<'_>],
 ) -> Result<LoadBalancerStackSpec, Box<ValidationError>> {
-    let mut merged = Value::Object(Map::new());
+    let (mut budget, mut texts) = (Budget::default(), Vec::new());
     for document in documents {
-        let mut value = read(object, document)?;
-        check_keys(object, document, &value)?;
-        check_as_numbers(object, document)?;
-        remove_empty_keys(&mut value);
-        typed(object, document, &value)?;
-        merge_value(&mut merged, value);
+        texts.push(Measured::new(document.yaml, &mut budget).map_err(|error| unreadable(object, document, &error))?);
+    }
+
+    let mut merged = Value::Object(Map::new());
+    for (document, text) in documents.iter().zip(texts) {
+        let value = text.value().map_err(|error| unreadable(object, document, &error))?;
+        merge_value(&mut merged, check(value, text).map_err(|fault| invalid(object, document, text, fault))?);
     }
     if !spec.is_null() {
         merge_value(&mut merged, spec.clone());
     }
-    serde_json::from_value(merged).map_err(|error| {
-        merge_error(object, "spec", Reason::InvalidValue, format!("spec and values do not fit together: {error}"))
+    fields::typed(&SPEC_SCHEMA, &merged).map_err(|fault| {
+        let why = format!("spec and values do not fit together at {}: {}", fault.known_path, fault.why);
+        Box::new(ValidationError::new(object, "spec", Reason::InvalidValue, why))
     })
 }
 
-fn read(object: &str, document: &Document) -> Result<Value, Box<ValidationError>> {
-    if document.yaml.trim().is_empty() {
+fn unreadable(object: &str, document: &Document<'_>, error: &yaml::Error) -> Box<ValidationError> {
+    let place = format!("{}, {}", document.origin, error.position);
+    Box::new(ValidationError::new(object, place, Reason::InvalidValue, &error.cause))
+}
+
+fn invalid(object: &str, document: &Document<'_>, text: Measured<'_>, fault: Fault) -> Box<ValidationError> {
+    let mut place = format!("{}, {}", document.origin, text.position_of(&fault.path));
+    if !fault.known_path.is_empty() {
+        place += &format!(": {}", fault.known_path);
+    }
+    Box::new(ValidationError::new(object, place, fault.reason, fault.why))
+}
+
+/// Returns the document without its empty keys. `text` is its source.
+fn check(mut value: Value, text: Measured<'_>) -> Result<Value, Fault> {
+    if value.is_null() {
         return Ok(Value::Object(Map::new()));
     }
-    let invalid = |why| merge_error(object, &document.origin, Reason::InvalidValue, why);
-    match serde_yaml::from_str(&document.yaml) {
-        Ok(Value::Null) => Ok(Value::Object(Map::new())),
-        Ok(value @ Value::Object(_)) => Ok(value),
-        Ok(_) => Err(invalid("must be a map of the stack's fields (pools: …), as under spec".to_owned())),
-        Err(error) => Err(invalid(format!("is not readable as YAML: {error}; correct it"))),
+    if !value.is_object() {
+        let why = "must be a map of the stack's fields (pools: …), as under spec";
+        return Err(Fault::new(&SPEC_SCHEMA, String::new(), Reason::InvalidValue, why));
     }
-}
 
-fn typed(object: &str, document: &Document, value: &Value) -> Result<(), Box<ValidationError>> {
+    fields::check_keys(&SPEC_SCHEMA, &value)?;
+    fields::check_strays(&SPEC_SCHEMA, &value, false)?;
+    if value.get("bgpPeers").is_some() {
+        check_as_numbers(text)?;
+    }
+    remove_empty_keys(&mut value);
+
     // The operator reads both fields before the merge.
     if let Some(field) = ["valuesFrom", "suspend"].into_iter().find(|field| value.get(field).is_some()) {
-        let why = format!("{field} is in the values, but is only allowed in the stack itself: move it there");
-        return Err(merge_error(object, &document.origin, Reason::UnknownField, why));
+        let why = "is in the values, but is only allowed in the stack itself: move it there";
+        return Err(Fault::new(&SPEC_SCHEMA, field.to_owned(), Reason::UnknownField, why));
     }
-    let Err(error) = serde_path_to_error::deserialize::<_, LoadBalancerStackSpec>(value) else { return Ok(()) };
-    // The schema is asked first: serde loses the path inside flattened structs, and quotes values such as passwords.
-    let (path, why) = match schema::violation(&SPEC_SCHEMA, value) {
-        Some(found) => (found.path, found.requirement),
-        None => (error.path().to_string(), error.inner().to_string()),
-    };
-    let field = format!("{}: {path}", document.origin);
-    Err(merge_error(object, &field, Reason::InvalidValue, format!("{why}; correct it")))
-}
-
-fn check_keys(object: &str, document: &Document, value: &Value) -> Result<(), Box<ValidationError>> {
-    let Some(path) = schema::unknown_field(&SPEC_SCHEMA, value) else { return Ok(()) };
-    // Without a space after its colon, `password:secret` is one key. The part after the colon must not be shown.
-    let path = path.split_once(':').map_or(path.clone(), |(key, _)| format!("{key}:…"));
-    let why = "is not a field of a LoadBalancerStack's spec; correct or remove it".to_owned();
-    Err(merge_error(object, &format!("{}: {path}", document.origin), Reason::UnknownField, why))
+    fields::typed::<LoadBalancerStackSpec>(&SPEC_SCHEMA, &value)?;
+    Ok(value)
 }
 
 /// Reads the AS numbers again as text, because the first reading has turned 1.10 into 1.1.
-fn check_as_numbers(object: &str, document: &Document) -> Result<(), Box<ValidationError>> {
+fn check_as_numbers(text: Measured<'_>) -> Result<(), Fault> {
     #[derive(Deserialize)]
     struct Values {
         #[serde(rename = "bgpPeers")]
@@ -105,13 +111,13 @@ fn check_as_numbers(object: &str, document: &Document) -> Result<(), Box<Validat
         #[serde(rename = "localASN")]
         local: Option<String>,
     }
-    let Ok(Values { peers }) = serde_yaml::from_str(&document.yaml) else { return Ok(()) };
+    let Ok(Values { peers }) = text.parse() else { return Ok(()) };
     for (index, Peer { my, peer, local }) in peers.into_iter().enumerate() {
         for (field, text) in [("myASN", my), ("peerASN", peer), ("localASN", local)] {
             let text = text.unwrap_or_default();
             if let Some(why) = resolved::asn::dotted_error(&text) {
-                let field = format!("{}: bgpPeers[{index}].{field}", document.origin);
-                return Err(merge_error(object, &field, Reason::InvalidValue, format!("{text} {why}")));
+                let path = format!("bgpPeers[{index}].{field}");
+                return Err(Fault::new(&SPEC_SCHEMA, path, Reason::InvalidValue, format!("{text} {why}")));
             }
         }
     }
@@ -127,10 +133,6 @@ fn remove_empty_keys(value: &mut Value) {
         Value::Array(list) => list.iter_mut().for_each(remove_empty_keys),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
-}
-
-fn merge_error(object: &str, field: &str, reason: Reason, why: String) -> Box<ValidationError> {
-    Box::new(ValidationError::new(object, field, reason, why))
 }
 
 fn merge_value(under: &mut Value, over: Value) {

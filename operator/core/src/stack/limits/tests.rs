@@ -97,12 +97,12 @@ fn stack_above_any_limit_is_refused_with_its_field_and_changes_nothing() {
 
 #[test]
 fn values_count_as_text_and_then_together_with_the_stack() {
-    let references = json!([{"kind": "ConfigMap", "name": "values"}, {"kind": "ConfigMap", "name": "values"}]);
+    let reference = json!({"kind": "ConfigMap", "name": "values"});
     let values = |pools| vec![config_map("values", "values.yaml", &json!({"pools": pools}))];
-    let text = apply(json!({"valuesFrom": references}), values(named(50, |number| pool(number, 60, 16))));
-    assert_refused(&text, "spec.valuesFrom", Measure::BytesOfValues);
+    let text = apply(json!({"valuesFrom": vec![&reference; 4]}), values(named(50, |number| pool(number, 60, 16))));
+    assert!(text.evaluation.errors[0].why.contains("exceeds the limit of 2 MiB"), "{:?}", text.evaluation.errors);
 
-    let spec = json!({"valuesFrom": [references[0]], "pools": [{"name": "own", "addresses": ["192.0.2.0/24"]}]});
+    let spec = json!({"valuesFrom": [reference], "pools": [{"name": "own", "addresses": ["192.0.2.0/24"]}]});
     let merged = apply(spec, values(named(2_000, |number| pool(number, 1, 1))));
     assert_refused(&merged, "spec.pools", Measure::Pools);
     assert!(merged.evaluation.errors[0].why.contains("would have 2001 pools"));

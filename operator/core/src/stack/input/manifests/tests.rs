@@ -36,17 +36,17 @@ fn documents_come_in_the_order_of_the_stack() {
     let objects = objects(Kind::ConfigMap, vec![values(json!({"values.yaml": "a: 1", "more": "b: 2"}))]);
     let both = stack(json!({"valuesFrom": [{"name": "values", "valuesKey": "more"}, {"name": "values"}]}));
     let found = documents(&objects[..], &both).unwrap();
-    assert_eq!(found.iter().map(|d| d.yaml.as_str()).collect::<Vec<_>>(), ["b: 2", "a: 1"]);
+    assert_eq!(found.iter().map(|d| d.yaml).collect::<Vec<_>>(), ["b: 2", "a: 1"]);
     assert_eq!(found[1].origin, "ConfigMap values, key values.yaml");
 }
 
 #[test]
 fn missing_values_are_reported_unless_they_are_optional() {
     let objects = objects(Kind::ConfigMap, vec![values(json!({}))]);
-    let without_key = documents(&objects[..], &stack(json!({"valuesFrom": [{"name": "values"}]}))).unwrap_err();
+    let without_key = documents(&objects[..], &stack(json!({"valuesFrom": [{"name": "values"}]}))).err().unwrap();
     assert_eq!((without_key.reason, without_key.scope), (Reason::ValuesNotFound, Scope::BetweenObjects));
     assert!(without_key.why.contains("no key values.yaml"), "{without_key}");
-    let absent = documents(&objects[..], &stack(json!({"valuesFrom": [{"name": "other"}]}))).unwrap_err();
+    let absent = documents(&objects[..], &stack(json!({"valuesFrom": [{"name": "other"}]}))).err().unwrap();
     assert!(absent.to_string().contains("\"other\"") && absent.why.contains("no such ConfigMap"), "{absent}");
     let optional =
         stack(json!({"valuesFrom": [{"name": "other", "optional": true}, {"name": "values", "optional": true}]}));

@@ -3,9 +3,11 @@
 use super::Mapped;
 use crate::address::pool_name;
 use crate::json::{self, items};
+use crate::stack::input::yaml::{Budget, Measured};
 use crate::stack::limits::Measure;
 use crate::stack::object::Kind;
 use crds::metallb::Source;
+use redaction::{STRAY_PASSWORD, cause, find_stray_password};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -116,10 +118,8 @@ fn entries(text: &str, source: &Source) -> Result<Vec<Mapped>, String> {
 
 /// A misspelt or misshapen section is an error, because it would otherwise look like a deletion.
 fn parse(text: &str) -> Result<Value, String> {
-    let document: Value = serde_yaml::from_str(text).map_err(|error| {
-        let line = error.location().map_or(1, |location| location.line());
-        format!("line {line} is not valid YAML; correct it")
-    })?;
+    let text = Measured::new(text, &mut Budget::default()).map_err(|error| error.to_string())?;
+    let document = text.value().map_err(|error| error.to_string())?;
     if !document.is_object() && !document.is_null() {
         return Err(format!("must be a map with the keys {}", SECTIONS.join(", ")));
     }
@@ -127,11 +127,14 @@ fn parse(text: &str) -> Result<Value, String> {
     for (key, value) in document.as_object().into_iter().flatten() {
         let is_map = key == "bgp-communities";
         if !SECTIONS.contains(&key.as_str()) {
-            let word = key.split([':', '=', ' ']).next().unwrap_or_default();
-            return Err(format!("{word} is unknown; check the indentation, or use one of {}", SECTIONS.join(", ")));
+            let fix = cause::fix_of_key(key, SECTIONS);
+            return Err(format!("{}: unknown field, or a wrong indentation; {fix}", text.position_of(key)));
         } else if !value.is_null() && (if is_map { !value.is_object() } else { !value.is_array() }) {
             return Err(format!("{key} must be a {}; check the indentation", if is_map { "map" } else { "list" }));
         }
+    }
+    if let Some(path) = find_stray_password(&document, "", false) {
+        return Err(format!("{}: {STRAY_PASSWORD}", text.position_of(&path)));
     }
     Ok(document)
 }
@@ -163,10 +166,7 @@ fn advertisements(pool: &Value, name: &str) -> Result<Vec<(Kind, Value)>, String
         Some("layer2") => Ok(vec![(Kind::L2Advertisement, json!({}))]),
         Some("bgp") if written.is_empty() => Ok(vec![(Kind::BGPAdvertisement, json!({}))]),
         Some("bgp") => Ok(written.into_iter().map(|entry| (Kind::BGPAdvertisement, respell(entry, &[]))).collect()),
-        _ => Err(format!(
-            "address-pools[{name}].protocol: {}: write layer2 or bgp",
-            crds::quote::within(&pool["protocol"].to_string())
-        )),
+        _ => Err(format!("address-pools[{name}].protocol: is unknown; write layer2 or bgp")),
     }
 }
 

@@ -73,7 +73,10 @@ address-pools:
 #[test]
 fn broken_legacy_document_is_an_error_that_quotes_no_password() {
     for (text, words) in [
-        ("adress-pools: []", "adress-pools is unknown"),
+        ("adress-pools: []", "line 1, column 1: unknown field, or a wrong indentation; did you mean address-pools?"),
+        ("peers:\n- vrf: red\n    password:hunter2", "line 2, column 3: seems to include another field"),
+        ("a: &a [1, 1, 1, 1]\nb: [*hunter2]", "line 2, column 5: is not valid YAML"),
+        (&format!("peers: [{}]", ["1"; 100_000].join(",")), "exceeds the limit"),
         ("address-pools: {name: lan}", "must be a list"),
         ("address-pools: [{name: lan, protocol: arp}]", "write layer2 or bgp"),
         ("peers:\n- password: [hunter2", "is not valid YAML"),

@@ -5,8 +5,8 @@ fn spec(value: Value) -> LoadBalancerStackSpec {
     serde_json::from_value(value).unwrap()
 }
 
-fn document(yaml: &str) -> Document {
-    Document { origin: "ConfigMap values, key values.yaml".to_owned(), yaml: yaml.to_owned() }
+fn document(yaml: &str) -> Document<'_> {
+    Document { origin: "ConfigMap values, key values.yaml".to_owned(), yaml }
 }
 
 fn merged(stack: Value, documents: &[&str]) -> Result<LoadBalancerStackSpec, Box<ValidationError>> {
@@ -54,10 +54,11 @@ fn an_empty_list_in_the_spec_overrides_one_in_the_values() {
 }
 
 #[test]
-fn an_unknown_key_names_its_path_and_its_document() {
+fn an_unknown_key_names_its_document_its_line_and_the_known_field() {
     let error = merged(json!({}), &["pools:\n- {name: a, adresses: [192.0.2.0/24]}\n"]).unwrap_err();
     assert_eq!(error.reason, Reason::UnknownField);
-    assert_eq!(error.field, "ConfigMap values, key values.yaml: pools[0].adresses");
+    assert_eq!(error.field, "ConfigMap values, key values.yaml, line 2, column 13: pools[0]");
+    assert_eq!(error.why, "unknown field; did you mean addresses?");
 }
 
 #[test]
@@ -91,13 +92,20 @@ fn a_type_error_names_its_path_and_does_not_quote_the_value() {
     for (values, expected) in [
         ("pools:\n- name: a\n  addresses:\n  -\n", "pools[0].addresses[0]: must be a string, not empty"),
         ("bgpPeers: [{name: tor, password: 271828}]", "bgpPeers[0].password: must be a string, not a number"),
-        ("bgpPeers: [{name: tor, password:271828}]", "bgpPeers[0].password:…: is not a field"),
+        (
+            "bgpPeers: [{name: tor, password:271828}]",
+            "bgpPeers[0]: unknown field; put a colon and a space after password",
+        ),
+        ("bgpPeers: [{name: tor, password: {271828: 1}}]", "bgpPeers[0].password: cannot have fields"),
+        ("bgpPeers:\n- name: tor\n    password:271828", "bgpPeers[0].name: seems to include another field"),
+        ("speakers: {affinity: {nodeAffinity: '271828'}}", "speakers.affinity.nodeAffinity: invalid type"),
         ("bgpPeers: [{name: tor, myASN: -1}]", "bgpPeers[0].myASN: must be between 1 and 4294967295"),
         ("pools: [{addresses: [192.0.2.1]}]", "pools[0]: missing field `name`"),
         ("speakers: {affinity: {nodeAffinity: 7}}", "speakers.affinity.nodeAffinity: invalid type"),
     ] {
         let message = merged(json!({}), &[values]).unwrap_err().to_string();
-        assert!(message.contains(&format!("key values.yaml: {expected}")) && !message.contains("271828"), "{message}");
+        assert!(message.contains("key values.yaml, line "), "{message}");
+        assert!(message.contains(&format!(": {expected}")) && !message.contains("271828"), "{message}");
     }
 }
 
@@ -113,8 +121,15 @@ fn an_empty_key_is_unset() {
 fn dotted_as_number_in_values_is_refused_with_the_plain_one() {
     for (text, plain) in [("1.10", "65546"), ("65001.0", "4259905536"), ("'1.10'", "65546")] {
         let yaml = format!("drainFor: 1m\nbgpPeers: [{{name: tor, myASN: 64500, peerASN: {text}}}]");
-        let error = merge("stack", &Value::Null, &[Document { origin: "values".to_owned(), yaml }]).unwrap_err();
-        assert_eq!(error.field, "values: bgpPeers[0].peerASN");
+        let error = merge("stack", &Value::Null, &[Document { origin: "values".to_owned(), yaml: &yaml }]).unwrap_err();
+        assert_eq!(error.field, "values, line 2, column 38: bgpPeers[0].peerASN");
         assert!(error.why.ends_with(&format!("write it as {plain}")), "{error}");
     }
+}
+
+#[test]
+fn documents_that_exceed_a_limit_only_together_are_refused() {
+    let values = format!("speakers: {{excludeInterfaces: [&a a, {}]}}", ["*a"; 30_000].join(","));
+    let error = merged(json!({}), &[values.as_str(); 4]).unwrap_err();
+    assert!(error.why.contains("limit of 100000 keys and values in all"), "{error}");
 }
