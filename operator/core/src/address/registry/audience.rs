@@ -1,4 +1,4 @@
-//! The audience of a Service: the interfaces and routers on which the advertisements of a pool announce it.
+//! The audience of a Service: the nodes, interfaces and routers through which the advertisements of a pool announce it.
 //!
 //! An announcement is for an address, so it reveals all holders. Services may therefore share only if they have the same
 //! audience. Holders that came together under an earlier release or another controller stay, and get a warning.
@@ -8,25 +8,35 @@ use super::records::Record;
 use crate::address::ServiceKey;
 use crate::address::status::allocation::Risk;
 use crds::announcement::AnnouncementReason;
-use crds::configuration::Content;
+use crds::configuration::{AcceptedBGPAdvertisement, AcceptedL2Advertisement, Content};
+use crds::ip_address_pool::Advertise;
 use crds::resolve;
 use crds::sharing::{selection_in, terms_with};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use resolved::{Labels, Selection, Selector, any_matches, reaches};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 /// Where a Service is announced. It is empty for a hidden Service.
 pub(crate) type Audience = BTreeSet<Outlet>;
 
-/// A place to which an advertisement sends its addresses, whichever nodes it selects.
+/// A way by which an advertisement reaches clients.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Outlet {
+pub(crate) struct Outlet {
+    place: Place,
+    /// One of its node selectors, as JSON; `None` for all nodes. Other nodes can be on other networks.
+    nodes: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Place {
     /// The interface that leads to the address.
     DefaultInterface,
     Interface(String),
     InterfacePattern(String),
-    Peer(String),
+    /// A peer, and the communities by which it decides who gets the route from it.
+    Peer(String, Arc<BTreeSet<String>>),
 }
 
 /// The advertisements of a configuration, those of layer 2 first.
@@ -40,34 +50,56 @@ pub(crate) struct Audiences {
 #[derive(Debug, PartialEq, Eq)]
 struct Advertisement {
     services: Vec<Selector>,
-    outlets: Vec<Outlet>,
+    places: Vec<Place>,
+    /// See [`Outlet::nodes`].
+    nodes: Vec<Option<String>>,
+}
+
+impl Advertisement {
+    fn new(services: &[LabelSelector], nodes: &[LabelSelector], places: Vec<Place>) -> Self {
+        // The operator has validated the selectors.
+        let services = services.iter().filter_map(|selector| resolve::selector(selector).ok()).collect();
+        let text = |selector: &LabelSelector| {
+            (*selector != LabelSelector::default()).then(|| serde_json::json!(selector).to_string())
+        };
+        let mut nodes = Vec::from_iter(nodes.iter().map(text));
+        nodes.extend(nodes.is_empty().then_some(None));
+        Self { services, places, nodes }
+    }
+
+    fn outlets(&self) -> impl Iterator<Item = Outlet> {
+        let from = |nodes: &Option<String>, place: &Place| Outlet { place: place.clone(), nodes: nodes.clone() };
+        self.nodes.iter().flat_map(move |nodes| self.places.iter().map(move |place| from(nodes, place)))
+    }
 }
 
 impl Audiences {
     pub(crate) fn read(content: &Content) -> Self {
         let mut audiences = Self::default();
-        for accepted in &content.l2_advertisements {
-            let names = accepted.spec.interfaces.iter().cloned().map(Outlet::Interface);
-            let patterns = accepted.spec.interface_patterns.iter().cloned().map(Outlet::InterfacePattern);
-            let mut outlets = Vec::from_iter(names.chain(patterns));
-            outlets.extend(outlets.is_empty().then_some(Outlet::DefaultInterface));
-            audiences.add(&accepted.pools, &accepted.spec.service_selectors, outlets);
+        for AcceptedL2Advertisement { pools, spec, .. } in &content.l2_advertisements {
+            let names = spec.interfaces.iter().cloned().map(Place::Interface);
+            let patterns = spec.interface_patterns.iter().cloned().map(Place::InterfacePattern);
+            let mut places = Vec::from_iter(names.chain(patterns));
+            places.extend(places.is_empty().then_some(Place::DefaultInterface));
+            audiences.add(pools, Advertisement::new(&spec.service_selectors, &spec.node_selectors, places));
         }
-        for accepted in &content.bgp_advertisements {
-            let peers = content.bgp_peers.iter().filter(|peer| reaches(&accepted.spec.peers, &peer.name));
-            let outlets = peers.map(|peer| Outlet::Peer(peer.name.clone())).collect();
-            audiences.add(&accepted.pools, &accepted.spec.service_selectors, outlets);
+        for AcceptedBGPAdvertisement { pools, spec, .. } in &content.bgp_advertisements {
+            let communities = Arc::new(BTreeSet::from_iter(spec.communities.iter().cloned()));
+            let peers = content.bgp_peers.iter().filter(|peer| reaches(&spec.peers, &peer.name));
+            let places = peers.map(|peer| Place::Peer(peer.name.clone(), Arc::clone(&communities))).collect();
+            audiences.add(pools, Advertisement::new(&spec.service_selectors, &spec.node_selectors, places));
+        }
+        for pool in content.pools.iter().filter(|pool| pool.spec.advertise == Some(Advertise::None)) {
+            audiences.by_pool.remove(&pool.name);
         }
         audiences
     }
 
-    fn add(&mut self, pools: &[String], selectors: &[LabelSelector], outlets: Vec<Outlet>) {
+    fn add(&mut self, pools: &[String], advertisement: Advertisement) {
         for pool in pools {
             self.by_pool.entry(pool.clone()).or_default().push(self.advertisements.len());
         }
-        // The operator has validated the selectors.
-        let services = selectors.iter().filter_map(|selector| resolve::selector(selector).ok()).collect();
-        self.advertisements.push(Advertisement { services, outlets });
+        self.advertisements.push(advertisement);
     }
 
     fn of_pool(&self, pool: &str) -> impl Iterator<Item = &Advertisement> {
@@ -81,13 +113,17 @@ impl Audiences {
 
     /// Whether any Service of a pool can get a route.
     pub(crate) fn has_router(&self, pool: &str) -> bool {
-        self.of_pool(pool).flat_map(|it| &it.outlets).any(|outlet| matches!(outlet, Outlet::Peer(_)))
+        self.of_pool(pool).flat_map(|it| &it.places).any(|place| matches!(place, Place::Peer(..)))
     }
 
     /// The audience that a Service with these labels has in a pool.
     pub(crate) fn of(&self, pool: &str, labels: &Labels) -> Audience {
         let selecting = self.of_pool(pool).filter(|advertisement| any_matches(&advertisement.services, labels));
-        selecting.flat_map(|advertisement| advertisement.outlets.iter().cloned()).collect()
+        let mut audience = Audience::from_iter(selecting.flat_map(Advertisement::outlets));
+        let from_all_nodes =
+            BTreeSet::from_iter(audience.iter().filter(|it| it.nodes.is_none()).map(|it| it.place.clone()));
+        audience.retain(|outlet| outlet.nodes.is_none() || !from_all_nodes.contains(&outlet.place));
+        audience
     }
 
     pub(crate) fn selection(&self, labels: &BTreeMap<String, String>) -> Selection {

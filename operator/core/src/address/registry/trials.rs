@@ -1,7 +1,7 @@
 //! The new addresses that no conflict probe has cleared, and the trials of those that lbstack has picked.
 //!
 //! An address is tentative from its allocation until a node announces it, or has probed for it without a reply. It
-//! becomes tentative again if a foreign host answers for it while no node announces it. Speakers send no route to a
+//! becomes tentative again if a foreign host answers for it while no node announces it or has a route ready. Speakers send no route to a
 //! tentative address in the nodes' subnets.
 //!
 //! A tentative address that lbstack has picked is also on trial: if a foreign host answers for it, its Services get
@@ -161,6 +161,8 @@ impl Registry {
                     }
                     self.clear(address);
                 }
+                // A router's pause must not end the routes that an address had.
+                Usage::Foreign(_) if !self.trials.tentative.contains(&address) && reports.awaits_session(address) => {}
                 Usage::Foreign(host) => {
                     let is_tentative_again = self.trials.tentative.insert(address);
                     let trial = self.trials.by_address.get_mut(&address);

@@ -240,6 +240,13 @@ impl Announcements {
         }
     }
 
+    /// Whether a live node would send a route to an address if it had a session.
+    pub(crate) fn awaits_session(&self, address: IpAddr) -> bool {
+        let lacks_session =
+            |group: &&Group| group.withheld.as_ref().is_some_and(|why| why.is(AnnouncementReason::NoSession));
+        self.groups.iter().filter(lacks_session).any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
+    }
+
     /// The addresses that a live node withholds because another host uses them.
     pub(crate) fn in_use(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
         let is_conflict = |why: &Why| why.is(AnnouncementReason::AddressInUse);

@@ -2,7 +2,8 @@
 
 use super::*;
 use crds::announcement::AnnouncementReason;
-use crds::configuration::{Accepted, AcceptedBGPAdvertisement, AcceptedL2Advertisement};
+use crds::configuration::{Accepted, AcceptedBGPAdvertisement, AcceptedL2Advertisement, Content};
+use crds::ip_address_pool::Advertise;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use proptest::prelude::*;
 use serde_json::json;
@@ -74,6 +75,57 @@ fn different_advertisements_for_one_place_let_their_services_share() {
     world.put(holder(1, &["team"]));
     world.run();
     assert_eq!(pair(&world), TOGETHER);
+}
+
+/// The addresses of two holders, of which the first has the label `lan` and the second `wan`.
+fn pair_with(edit: impl Fn(&mut Content)) -> [String; 2] {
+    let mut world = selective();
+    edit(&mut world.content);
+    world.configure();
+    world.put(holder(0, &["lan"]));
+    world.put(holder(1, &["wan"]));
+    world.run();
+    pair(&world)
+}
+
+#[test]
+fn other_nodes_or_communities_make_another_audience() {
+    let on_nodes = |first: Vec<LabelSelector>| {
+        pair_with(|content| {
+            content.bgp_advertisements.clear();
+            let mut second = content.l2_advertisements[0].clone();
+            second.spec.service_selectors = selecting("wan");
+            second.spec.node_selectors = selecting("dmz");
+            content.l2_advertisements[0].spec.node_selectors.clone_from(&first);
+            content.l2_advertisements.push(second);
+        })
+    };
+    assert_eq!(on_nodes(selecting("office")), ["192.0.2.0", "192.0.2.1"]);
+    assert_eq!(on_nodes(selecting("dmz")), TOGETHER);
+
+    let without_export = pair_with(|content| {
+        content.l2_advertisements.clear();
+        let mut second = content.bgp_advertisements[0].clone();
+        second.spec.service_selectors = selecting("lan");
+        second.spec.communities = vec!["65535:65281".into()];
+        content.bgp_advertisements.push(second);
+    });
+    assert_eq!(without_export, ["192.0.2.0", "192.0.2.1"]);
+}
+
+#[test]
+fn advertisement_that_adds_no_node_separates_no_holders() {
+    let together = pair_with(|content| {
+        content.bgp_advertisements.clear();
+        content.l2_advertisements[0].spec.node_selectors = selecting("office");
+        content.l2_advertisements.push(AcceptedL2Advertisement { pools: vec!["a".into()], ..Default::default() });
+    });
+    assert_eq!(together, TOGETHER);
+}
+
+#[test]
+fn all_services_may_share_in_a_pool_that_is_not_advertised() {
+    assert_eq!(pair_with(|content| content.pools[0].spec.advertise = Some(Advertise::None)), TOGETHER);
 }
 
 #[test]

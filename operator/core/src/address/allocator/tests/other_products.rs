@@ -136,6 +136,12 @@ fn new_service_waits_after_any_typo_in_the_key_of_its_pool_or_address() {
 fn new_service_waits_if_it_guesses_the_key_of_its_pool_or_address() {
     let pools = ["lbstack.dev/pool", "metallb.io/ip-address-pool", "metallb/addressPool", "address-pool"];
     pools.iter().for_each(|written| assert_waits_for(written, "b", "/address-pool"));
+    let prefixes =
+        ["mettalb.io", "meatlb.universe.tf", "metal.lb", "lb.stack.dev", "service.metallb.io", "metallb-system"];
+    prefixes.iter().for_each(|prefix| assert_waits_for(&format!("{prefix}/address-pool"), "b", "/address-pool"));
+    ["lbstack.dev/pol", "lbstack.dev/addr-pl"]
+        .iter()
+        .for_each(|written| assert_waits_for(written, "b", "/address-pool"));
     let addresses = ["lbstack.dev/ip", "lbstack.io/address", "metallb.io.load-balancer-ip", "loadBalancerIP"];
     addresses.iter().for_each(|written| assert_waits_for(written, "192.0.2.9", "/loadBalancerIPs"));
 }

@@ -229,6 +229,15 @@ fn adopted_address_becomes_tentative_when_a_foreign_host_answers_and_no_node_ann
 }
 
 #[test]
+fn routers_pause_makes_no_address_tentative_that_had_routes_despite_a_conflict() {
+    let mut world = routed(shows(service("web", 1), "192.0.2.0", "metallb"));
+    let mut status = withheld("192.0.2.0", "AddressInUse");
+    status["addressGroups"] = probed_for_routes("NoSession")["addressGroups"].take();
+    report(&mut world, status);
+    assert_eq!(stored(&world), "192.0.2.0 from pool a");
+}
+
+#[test]
 fn end_of_a_trial_causes_no_write_unless_routes_wait_for_it() {
     let mut world = with(&["192.0.2.0/29"], [service("web", 1)]);
     report(&mut world, json!({"announcing": [{"address": "192.0.2.0"}]}));

@@ -39,6 +39,8 @@ const OTHER_NAMES: [&str; 4] = [
 
 /// The first labels of the prefixes that lbstack reads, also as they are without the first dot.
 const FIRST_LABELS: [&str; 5] = ["lbstack", "metallb", "lbstackdev", "metallbio", "metallbuniverse"];
+/// What marks a prefix as meant for lbstack, in the form of [`letters`].
+const PREFIX_PARTS: [&str; 3] = ["lbstack", "metallb", "universetf"];
 /// The name of MetalLB's record of a pool, in the form of [`letters`]. It requests nothing under any prefix.
 const ALLOCATED_FROM: &str = "ipallocatedfrompool";
 /// The number of wrong, missing, added or swapped letters with which a name still counts as a known one.
@@ -61,6 +63,15 @@ fn is_misspelt(key: &str) -> bool {
     let Some((first_label, _)) = key.split_once(['.', '/']) else { return known_but_for_typos(key).is_some() };
     let first_label = first_label.to_ascii_lowercase();
     FIRST_LABELS.iter().any(|known| is_within(1, &first_label, known))
+        || key.split_once('/').is_some_and(|(prefix, name)| recalls_ours(prefix) && known_but_for_typos(name).is_some())
+}
+
+/// Whether a prefix has a part of ours in any place, as `service.metallb.io` has, or a word as long with a few typos.
+/// `metal3.io` belongs to another product.
+fn recalls_ours(prefix: &str) -> bool {
+    let has_typos = |word: &str, known: &str| word.len() >= known.len() && is_within(MAX_TYPOS, word, known);
+    let words = || prefix.split(['.', '-']);
+    PREFIX_PARTS.iter().any(|known| letters(prefix).contains(known) || words().any(|word| has_typos(word, known)))
 }
 
 /// Refuses a request whose pool or address is under a misspelt key. The Service would otherwise get an address of another
@@ -124,7 +135,7 @@ fn meant(key: &str, value: &str) -> Option<&'static str> {
     if parse_list(key, value).is_ok_and(|addresses| !addresses.is_empty()) {
         return Some(annotation::LOAD_BALANCER_IPS);
     }
-    let names_pool = name.contains("pool") || name.contains("addres");
+    let names_pool = ["pool", "addr", "adres"].iter().any(|word| name.contains(word)) || is_within(1, &name, "pool");
     (names_pool && !is_within(MAX_TYPOS, &name, ALLOCATED_FROM)).then_some(annotation::ADDRESS_POOL)
 }
 

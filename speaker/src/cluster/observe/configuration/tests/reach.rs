@@ -193,6 +193,15 @@ fn decided(decision: &Decision, nodes: &[Node]) -> Announced {
     announced
 }
 
+/// Whether a speaker may use an interface in the subnet of an address.
+fn has_subnet(decision: &Decision, nodes: &[Node], address: IpAddr) -> bool {
+    let accepted = configuration(&serde_json::to_string(decision.configuration.as_ref().unwrap()).unwrap()).unwrap();
+    let interfaces = with_speaker(decision, nodes).into_iter().flat_map(|node| node.interfaces.iter().flatten());
+    let admitted = interfaces.filter(|it| accepted.facts.settings.interface_filter.admits(&it.name));
+    let mut subnets = admitted.flat_map(|it| &it.subnets).map(|subnet| subnet.parse::<ipnet::IpNet>().unwrap());
+    subnets.any(|subnet| subnet.prefix_len() < subnet.max_prefix_len() && subnet.contains(&address))
+}
+
 fn service((name, tier, address): (&str, &str, &str)) -> Arc<view::Service> {
     Arc::new(view::Service {
         labels: Labels::from_iter([("tier", tier)]),
@@ -249,7 +258,10 @@ proptest! {
             let Some((target, value)) = new.pointer_mut(field).zip(other.pointer(field)) else { continue };
             target.clone_from(value);
             let [before, after] = accept([&old, &new]);
-            let withdrawn = &decided(&before, &nodes) - &decided(&after, &nodes);
+            let mut withdrawn = &decided(&before, &nodes) - &decided(&after, &nodes);
+            // An edit that only adds a speaker or an interface can reveal a subnet. Nodes outside it must then be silent.
+            let is_revealed = |address| !has_subnet(&before, &nodes, address) && has_subnet(&after, &nodes, address);
+            withdrawn.retain(|(address, way)| *way != Way::Layer2.to_string() || !is_revealed(*address));
             let [active, wanted] = [before, after].map(|it| it.configuration.unwrap().content);
             prop_assert!(withdrawn.is_empty() || !approval::required(&active, &wanted).is_empty(), "{field}: {withdrawn:?}");
         }
