@@ -251,8 +251,14 @@ impl<'a> Field<'a> {
 
     /// A map of labels or annotations, whose values may be empty.
     pub(super) fn text_map(&self) -> BTreeMap<String, String> {
-        let entry = |(key, field): (&str, Self)| (key.to_owned(), field.text().unwrap_or_default());
-        self.entries().into_iter().map(entry).collect()
+        let entry = |(key, field): (&str, Self)| {
+            if field.peer_length.is_some() && redaction::is_stray_key(key) {
+                field.error("seems to be the peer's password; check its indentation");
+                return None;
+            }
+            Some((key.to_owned(), field.text().unwrap_or_default()))
+        };
+        self.entries().into_iter().filter_map(entry).collect()
     }
 
     /// A whole number, a `${VAR}`, or null. Zero means "not set" in all formats.

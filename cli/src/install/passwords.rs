@@ -18,7 +18,8 @@ pub(super) fn remove(proposal: &mut Proposal, stack: &mut Document, namespace: &
     if let Some(path) = misplaced(spec) {
         let line = stack.place_of(&path).line;
         bail!(
-            "line {line} of the stack seems to hold a password, so nothing was written; put it into the field `password` of a peer"
+            "line {line} of the stack has an unknown field or value that may be a password, so nothing was written; \
+             correct it, or put a password into the field `password` of a peer"
         );
     }
 

@@ -68,6 +68,14 @@ pub fn password_parts(text: &str) -> Vec<&str> {
     parts
 }
 
+/// Whether a message has a word of what may be a password in a YAML text.
+#[must_use]
+pub fn is_quoted(text: &str, message: &str) -> bool {
+    let is_separator = |it: char| !it.is_alphanumeric();
+    let is_shown = |word: &str| !word.is_empty() && message.split(is_separator).any(|shown| shown == word);
+    is_assigned_in(text) && password_parts(text).iter().flat_map(|part| part.split(is_separator)).any(is_shown)
+}
+
 /// Whether the value of another field has swallowed a password. `path` is that field's, or at least its last key.
 ///
 /// YAML continues a value over the lines that are indented further. A peer's values are single words, except for the
@@ -75,11 +83,19 @@ pub fn password_parts(text: &str) -> Vec<&str> {
 #[must_use]
 pub fn is_stray_password(path: &str, text: &str, is_in_peer: bool) -> bool {
     let may_have_spaces = !is_in_peer || path.ends_with("bfdProfile") || path.ends_with("bfd-profile");
-    let has_second_word = text.trim().contains(char::is_whitespace);
+    let is_variable = text.starts_with("${") && text.find('}') == Some(text.len() - 1);
+    let has_second_word = text.trim().contains(char::is_whitespace) && (!is_variable || is_mentioned_in(text));
     is_assigned_in(text) || (has_second_word && (!may_have_spaces || is_in_peer && is_mentioned_in(text)))
 }
 
-/// The path of the first value below `path` that [`is_stray_password`]. That path may have unknown keys.
+/// Whether a key in a peer's node selector is that of the password, which a wrong indentation has made a label.
+#[must_use]
+pub fn is_stray_key(key: &str) -> bool {
+    let first_word = key.split([':', '=', ' ']).next().unwrap_or_default();
+    [key, first_word].iter().any(|word| strsim::osa_distance(&word.to_lowercase(), "password") <= 1)
+}
+
+/// The path of the first stray password below `path`. That path may have unknown keys.
 #[must_use]
 pub fn find_stray_password(value: &Value, path: &str, is_in_peer: bool) -> Option<String> {
     match value {
@@ -89,6 +105,11 @@ pub fn find_stray_password(value: &Value, path: &str, is_in_peer: bool) -> Optio
             items.find_map(|(index, item)| find_stray_password(item, &format!("{path}[{index}]"), is_in_peer))
         }
         Value::Object(fields) => {
+            let is_in_selector = is_in_peer && ["nodeSelectors", "node-selectors"].iter().any(|it| path.contains(it));
+            if let Some(key) = fields.keys().find(|key| is_in_selector && is_stray_key(key)) {
+                return Some(join(path, key));
+            }
+
             // Annotations are free text, and some configure the injection of secrets.
             let mut others = fields.iter().filter(|(key, _)| !["password", "annotations"].contains(&key.as_str()));
             others.find_map(|(key, inner)| {

@@ -19,8 +19,11 @@ fn value_that_has_swallowed_another_field_is_found() {
     assert_eq!(found(json!({"peers": [{"bfd-profile": "a pasword x"}]})).unwrap(), "peers[0].bfd-profile");
     assert_eq!(found(json!({"pools": [{"name": "a password: x"}]})).unwrap(), "pools[0].name");
     assert_eq!(found(json!({"bgp_peeraddress": "192.0.2.1 bgp_peerpass:x"})).unwrap(), "bgp_peeraddress");
+    let selector = json!({"matchLabels": {"rack": "a", "pasword": "x"}});
+    let path = found(json!({"bgpPeers": [{"nodeSelectors": [selector]}]})).unwrap();
+    assert_eq!(path, "bgpPeers[0].nodeSelectors[0].matchLabels.pasword");
 
-    let peer = json!({"password": "two words", "bfdProfile": "Fast BFD", "passwordSecret": {"name": "bgp-password"}});
+    let peer = json!({"password": "two words", "holdTime": "${HOLD:= 90s}", "bfdProfile": "Fast BFD", "passwordSecret": {"name": "bgp-password"}});
     let speakers = json!({"annotations": {"template": "password: {{ .Data }}"}});
     assert_eq!(found(json!({"bgpPeers": [peer], "pools": [{"name": "Home LAN"}], "speakers": speakers})), None);
 }
@@ -29,6 +32,13 @@ fn value_that_has_swallowed_another_field_is_found() {
 fn password_is_the_rest_of_its_line_and_the_lines_that_continue_it() {
     let text = "- {myASN: 1, password: a}\n- pasword: >-\n    b\n  name: tor\n  c\n";
     assert_eq!(password_parts(text), ["password: a}", "pasword: >-", "    b"]);
+}
+
+#[test]
+fn message_quotes_a_password_only_if_it_has_a_word_of_it() {
+    let text = "name: tor\npassword: hunter2!\n";
+    assert!(is_quoted(text, "unknown anchor 'hunter2'"));
+    assert!(!is_quoted(text, "nothing is selected by tor"));
 }
 
 #[test]

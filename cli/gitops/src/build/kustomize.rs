@@ -157,7 +157,7 @@ fn run(copy: &BTreeMap<PathBuf, Vec<u8>>, directory: &Path, name: &str) -> anyho
         }
         // kustomize quotes the patches and objects that it cannot handle.
         let stderr = String::from_utf8_lossy(&output.stderr).replace(&*root.to_string_lossy(), "");
-        let has_password = copy.values().any(|bytes| redaction::is_assigned_in(&String::from_utf8_lossy(bytes)));
+        let has_password = copy.values().any(|bytes| redaction::is_quoted(&String::from_utf8_lossy(bytes), &stderr));
         if has_password || redaction::is_mentioned_in(&stderr) || stderr.contains("Secret") {
             bail!("`{program} {verb}` failed; run it in this directory to see why");
         }

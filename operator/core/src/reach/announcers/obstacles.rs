@@ -83,7 +83,8 @@ fn unmatched(field: &str, selectors: &[Selector], noun: &str, objects: &[&Labels
         return None;
     }
     let mut requirements = selectors.iter().flat_map(|selector| &selector.requirements);
-    let written = listed(&Vec::from_iter(requirements.clone().map(ToString::to_string)));
+    let written =
+        listed(&Vec::from_iter(requirements.clone().map(|it| crds::quote::name(&it.to_string()).into_owned())));
     let unmet = requirements.find(|requirement| !objects.iter().any(|labels| requirement.holds(labels)));
     let hint = unmet.and_then(|unmet| nearest_label(unmet, objects)).unwrap_or_default();
     Some(format!("the {field} ({written}) match no {noun}{hint}"))

@@ -5,12 +5,16 @@
 pub mod legacy;
 
 use crate::json::{self, items};
+use crate::stack::input::yaml::Position;
 use crate::stack::object::Kind;
 use crds::metallb::{GROUP, Source};
 use crds::{duration, schema};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The unknown fields that one note describes.
+const MOST_NAMED: usize = 4;
 
 /// Why a peer that [`may_be_distant`] deserves a look.
 pub const DISTANT_PEER: &str = "MetalLB's native BGP did not limit the TTL; set `ebgpMultiHop: true` if this router is not on the nodes' own subnet";
@@ -34,6 +38,8 @@ pub struct Mapped {
     pub spec: Value,
     /// The fields of the user's spec that MetalLB does not have. They are left out. A key may be a password.
     pub unknown_fields: Vec<String>,
+    /// Where the first of those are in the ConfigMap's document.
+    unknown_places: Vec<Position>,
     /// Why lbstack's CRD refuses that spec. Only the operator asks the API server.
     pub refusal: Option<String>,
 }
@@ -108,7 +114,16 @@ impl Mapped {
             spec = json!({});
         }
         let unknown_fields = spec.as_object_mut().map(|fields| adapt(kind, fields)).unwrap_or_default();
-        Self { kind, name, source, labels: Value::Null, spec, unknown_fields, refusal: None }
+        Self {
+            kind,
+            name,
+            source,
+            labels: Value::Null,
+            spec,
+            unknown_fields,
+            unknown_places: Vec::new(),
+            refusal: None,
+        }
     }
 
     /// Names it as the user has written it.
@@ -145,8 +160,15 @@ impl Mapped {
 
         let fields = crds::metallb::Kind::named(self.kind.as_str()).into_iter().flat_map(|kind| kind.fields());
         let known = fields.map(|field| if is_legacy { legacy::spelling(field) } else { field });
-        let key = self.unknown_fields.first().map_or("", String::as_str);
-        format!("an unknown field has no effect; {}", redaction::cause::fix_of_key(key, known))
+        let known = Vec::from_iter(known.chain(is_legacy.then_some("bgp-advertisements")).map(str::to_owned));
+        let describe = |(index, key): (usize, &String)| {
+            let place = self.unknown_places.get(index).map(|place| format!(" in {place}")).unwrap_or_default();
+            let hint = redaction::cause::closest(key, &known).map(|name| format!(" (did you mean {name}?)"));
+            format!("an unknown field{place} has no effect{}", hint.unwrap_or_default())
+        };
+        let mut notes = Vec::from_iter(self.unknown_fields.iter().enumerate().take(MOST_NAMED).map(describe));
+        notes.dedup();
+        notes.join("; ")
     }
 }
 

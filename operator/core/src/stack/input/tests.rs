@@ -23,17 +23,26 @@ fn config_map(name: &str, key: &str, text: &str) -> Value {
     json!({"kind": "ConfigMap", "metadata": {"name": name}, "data": {key: text}})
 }
 
+/// A peer whose password is indented like the labels of its selector.
+fn among_labels(start: &str) -> Vec<String> {
+    let labels = maps(("rack", "a"), &[]);
+    labels.iter().take(3).map(|labels| nested(&format!("{start}:\n    HERE"), labels)).collect()
+}
+
 fn specs() -> Vec<String> {
     let after_name = maps(("name", "tor"), &[("peerAddress", "192.0.2.1"), NUMBERS[0], NUMBERS[1]]);
     let after_address = maps(("peerAddress", "192.0.2.1"), &[("name", "tor"), NUMBERS[0], NUMBERS[1]]);
     let template = "pools:\n- name: lan\n  addresses: [192.0.2.16/28]\nbgpPeers:\n- HERE\n";
-    after_name.iter().chain(&after_address).map(|peer| nested(template, peer)).collect()
+    let in_selector =
+        among_labels("name: tor\npeerAddress: 192.0.2.1\nmyASN: 1\npeerASN: 2\nnodeSelectors:\n- matchLabels");
+    after_name.iter().chain(&after_address).chain(&in_selector).map(|peer| nested(template, peer)).collect()
 }
 
 fn legacy_documents() -> Vec<String> {
     let peers = maps(("peer-address", "192.0.2.1"), &[("my-asn", "64500"), ("peer-asn", "64501")]);
     let template = "address-pools:\n- name: lan\n  protocol: bgp\n  addresses: [192.0.2.16/28]\npeers:\n- HERE\n";
-    peers.iter().map(|peer| nested(template, peer)).collect()
+    let in_selector = among_labels("peer-address: 192.0.2.1\nmy-asn: 1\npeer-asn: 2\nnode-selectors:\n- match-labels");
+    peers.iter().chain(&in_selector).map(|peer| nested(template, peer)).collect()
 }
 
 /// What kubectl would send. It refuses malformed YAML itself.

@@ -37,6 +37,8 @@ fn message_without_an_excerpt_stays_whole() {
         format!("{STACK}spec.bgpPeers[tor].passwordSecret.name: \"bgp-password\": has no Secret of this name"),
         format!("{STACK}spec.bgpPeers[tor].password: is longer than 80 bytes; shorten it"),
         format!("{STACK}spec.pools[Home LAN].addresses[0]: \"192.0.2.1 - 192.0.2\": is no range"),
+        "ConfigMap config: data.config: address-pools[lan].protocol: is missing or unknown; write layer2 or bgp"
+            .to_owned(),
     ] {
         assert_eq!(remove(&message), message);
     }

@@ -48,6 +48,9 @@ const SPELLINGS: [(&str, &str); 25] = [
 /// The lists and maps of the document.
 const SECTIONS: [&str; 4] = ["address-pools", "peers", "bgp-communities", "bfd-profiles"];
 
+/// How many unknown fields get their line. Each search reads the text again.
+const MOST_LOCATED: usize = 8;
+
 /// The ConfigMap.
 #[derive(Clone)]
 pub struct ConfigMap {
@@ -74,51 +77,56 @@ pub fn spelling(field: &str) -> &str {
 }
 
 fn entries(text: &str, source: &Source) -> Result<Vec<Mapped>, String> {
+    let text = Measured::new(text, &mut Budget::default()).map_err(|error| error.to_string())?;
     let document = parse(text)?;
     check_counts(&document)?;
     let mut entries = Vec::new();
     // Each name, with the last number that was appended to it.
     let mut taken = BTreeMap::new();
-    let mut add = |kind, name: &str, spec| {
+    let mut searches = 0..MOST_LOCATED;
+    let mut add = |kind, name: &str, path: &str, spec| {
         let mut unique = name.to_owned();
         while taken.contains_key(&(kind, unique.clone())) {
             let count = taken.entry((kind, name.to_owned())).and_modify(|count| *count += 1).or_insert(1);
             unique = format!("{name}-{count}");
         }
         taken.insert((kind, unique.clone()), 1_usize);
-        entries.push(Mapped::new(kind, unique, source.clone(), spec));
+        let mut entry = Mapped::new(kind, unique, source.clone(), spec);
+        let located = entry.unknown_fields.iter().zip(&mut searches);
+        entry.unknown_places = located.map(|(key, _)| text.position_of(&format!("{path}.{}", spelling(key)))).collect();
+        entries.push(entry);
     };
 
     for (index, pool) in items(&document["address-pools"]).enumerate() {
         let name = name_of(pool).ok_or_else(|| format!("address-pools[{index}].name is missing; name the pool"))?;
         let name = pool_name::served(&name).into_owned();
-        add(Kind::IPAddressPool, &name, respell(pool, &["name", "protocol", "bgp-advertisements"]));
-        for (kind, mut spec) in advertisements(pool, &name)? {
+        let path = format!("address-pools[{index}]");
+        add(Kind::IPAddressPool, &name, &path, respell(pool, &["name", "protocol", "bgp-advertisements"]));
+        for (number, (kind, mut spec)) in advertisements(pool, &name)?.into_iter().enumerate() {
             spec["ipAddressPools"] = json!([name]);
-            add(kind, &name, spec);
+            add(kind, &name, &format!("{path}.bgp-advertisements[{number}]"), spec);
         }
     }
     for (index, profile) in items(&document["bfd-profiles"]).enumerate() {
         let name =
             name_of(profile).ok_or_else(|| format!("bfd-profiles[{index}].name is missing; name the profile"))?;
-        add(Kind::BFDProfile, &name, respell(profile, &["name"]));
+        add(Kind::BFDProfile, &name, &format!("bfd-profiles[{index}]"), respell(profile, &["name"]));
     }
-    for peer in items(&document["peers"]) {
+    for (index, peer) in items(&document["peers"]).enumerate() {
         // A peer has no name. Its address keeps it the same peer when the list changes.
         let address = peer["peer-address"].as_str().and_then(|text| text.parse::<std::net::IpAddr>().ok());
         let name = address.map_or("peer".to_owned(), |address| format!("peer-{address}").replace(':', "-"));
-        add(Kind::BGPPeer, name.trim_end_matches('-'), respell(peer, &[]));
+        add(Kind::BGPPeer, name.trim_end_matches('-'), &format!("peers[{index}]"), respell(peer, &[]));
     }
     if let Some(aliases) = document["bgp-communities"].as_object() {
         let aliases = Vec::from_iter(aliases.iter().map(|(name, value)| json!({"name": name, "value": value})));
-        add(Kind::Community, "bgp-communities", json!({"communities": aliases}));
+        add(Kind::Community, "bgp-communities", "bgp-communities", json!({"communities": aliases}));
     }
     Ok(entries)
 }
 
 /// A misspelt or misshapen section is an error, because it would otherwise look like a deletion.
-fn parse(text: &str) -> Result<Value, String> {
-    let text = Measured::new(text, &mut Budget::default()).map_err(|error| error.to_string())?;
+fn parse(text: Measured<'_>) -> Result<Value, String> {
     let document = text.value().map_err(|error| error.to_string())?;
     if !document.is_object() && !document.is_null() {
         return Err(format!("must be a map with the keys {}", SECTIONS.join(", ")));
@@ -166,7 +174,7 @@ fn advertisements(pool: &Value, name: &str) -> Result<Vec<(Kind, Value)>, String
         Some("layer2") => Ok(vec![(Kind::L2Advertisement, json!({}))]),
         Some("bgp") if written.is_empty() => Ok(vec![(Kind::BGPAdvertisement, json!({}))]),
         Some("bgp") => Ok(written.into_iter().map(|entry| (Kind::BGPAdvertisement, respell(entry, &[]))).collect()),
-        _ => Err(format!("address-pools[{name}].protocol: is unknown; write layer2 or bgp")),
+        _ => Err(format!("address-pools[{name}].protocol: is missing or unknown; write layer2 or bgp")),
     }
 }
 

@@ -71,6 +71,15 @@ address-pools:
 }
 
 #[test]
+fn each_unknown_field_of_a_legacy_entry_gets_its_line_and_no_quotation() {
+    let text = "peers:\n- peer-address: 10.0.0.1\n  hunter2: 1\n  holdtime: 90s\n";
+    let config_map = legacy::ConfigMap::read(&json!({"metadata": {"name": "config"}, "data": {"config": text}}));
+    let note = config_map.unwrap().entries.unwrap()[0].note().unwrap();
+    assert!(note.contains("in line 4, column 3 has no effect (did you mean hold-time?)"), "{note}");
+    assert!(note.contains("in line 3, column 3 has no effect") && !note.contains("hunter2"), "{note}");
+}
+
+#[test]
 fn broken_legacy_document_is_an_error_that_quotes_no_password() {
     for (text, words) in [
         ("adress-pools: []", "line 1, column 1: unknown field, or a wrong indentation; did you mean address-pools?"),

@@ -57,7 +57,9 @@ pub(super) fn parse(
     check_addresses(&spec, scope);
     check_timers(&spec, scope);
     if let Some(profile) = spec.bfd_profile.as_deref().filter(|name| !known.profiles.contains(name)) {
-        scope.conflict("bfdProfile", profile, Reason::ReferenceNotFound, one_of("BFD profiles", known.profiles));
+        // A second word may come from the next line, and so be the password.
+        let shown = if profile.contains(char::is_whitespace) { "" } else { profile };
+        scope.conflict("bfdProfile", shown, Reason::ReferenceNotFound, one_of("BFD profiles", known.profiles));
     }
     if let Some(other) = duplicate(&spec, known) {
         let why = format!(
