@@ -34,8 +34,6 @@ pub enum Excuse {
     LagWithAllPods,
 
     // New connections: longer limits.
-    /// The only node that can route a Service returns after the longest backoff of its session.
-    LastRouteReturns,
     /// Without BFD, a dead node's route wins over that of a drained node.
     DeadRouteBeatsDrained,
     /// No probe finds a node that does not forward UDP.

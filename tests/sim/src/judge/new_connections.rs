@@ -24,8 +24,6 @@ use crate::world::World;
 const UNNOTICED_CUT: Duration = Duration::from_secs(8);
 /// After a cut, a service proxy's watch waits for a retransmission: at most this long, and no longer than the cut.
 const LONGEST_LAG: Duration = Duration::from_secs(20);
-/// The longest backoff of a BGP session.
-const SESSION_RETRY: Duration = Duration::from_secs(30);
 
 /// A way that new connections take. It ends early if no node announces, or if that node picks no pod.
 #[derive(Debug, Clone, Copy)]
@@ -214,12 +212,11 @@ impl Allowance {
         let now = cluster.now;
         let kind = fault.injection.fault;
         if kind.is_death() && service.is_routed {
-            let was_last_route = self.possible_nodes() == 0;
             let keeps_dead_route = !cluster.layout.has_bfd && has_cordon(cluster);
-            return Excuse::those_that_hold([
-                (Excuse::LastRouteReturns, was_last_route && now <= fault.until + SESSION_RETRY + CATCH_UP),
-                (Excuse::DeadRouteBeatsDrained, keeps_dead_route && now <= hold_time(cluster, fault).end),
-            ]);
+            return Excuse::those_that_hold([(
+                Excuse::DeadRouteBeatsDrained,
+                keeps_dead_route && now <= hold_time(cluster, fault).end,
+            )]);
         }
 
         if kind.stops_forwarding() && now <= fault.until {

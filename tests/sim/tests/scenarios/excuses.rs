@@ -34,7 +34,6 @@ const SCENARIOS: &[(Excuse, u64, &str, &str)] = &[
         "nodes:3 servers:3 production lan-cluster:1 lan-cluster:1 lan-cluster:1 lan-cluster:3",
         "roll-application+unplug:2@2377",
     ),
-    (Excuse::LastRouteReturns, 128, "nodes:3 servers:3 production cilium fast-routes routed-local:1", "+unplug:2@2840"),
     (
         Excuse::DeadRouteBeatsDrained,
         234,
@@ -112,12 +111,7 @@ const SCENARIOS: &[(Excuse, u64, &str, &str)] = &[
         "+unplug:1@10851 +hang:1@264",
     ),
     (Excuse::LuckOfOwner, 37, "nodes:2 servers:1 recommended lan-local:2", "overload:0+flush:1@8324"),
-    (
-        Excuse::LuckOfSession,
-        783,
-        "nodes:3 servers:1 production routed-local:1 routed-local:3",
-        "drain:0+long-unplug:1@2127",
-    ),
+    (Excuse::LuckOfSession, 55, "nodes:3 servers:3 production routed-local:1", "+22s-unplug:1@5335"),
     (Excuse::LastPodMarked, 909, "nodes:3 servers:3 production cilium routed-cluster:2", "overload:2+2s-unplug:1@114"),
     (
         Excuse::LuckOfWatch,
