@@ -115,21 +115,23 @@ fn owners(platform: &Platform<'_>, names: &[&str]) -> Result<Vec<String>> {
 fn single_pod_from_0_9(lab: &Lab) -> Result<()> {
     let platform = Platform::new(lab)?;
     install(&platform, RELEASE_0_9, &spec::usual())?;
+    let old_services = SERVICES.map(|(name, _)| name);
+    // The addresses have gone to the first ready pod, and a rolling update leaves them there.
+    let node = if owners(&platform, &old_services)?.iter().all(|owner| owner == "a") { "b" } else { "a" };
     let mut pod = workload::deployment(SHOP, "web", 1);
-    pod["spec"]["template"]["spec"]["nodeName"] = json!("a");
+    pod["spec"]["template"]["spec"]["nodeName"] = json!(node);
     lab.apply(&pod.to_string())?;
     until("a single pod", DEFAULT_TIMEOUT, || {
         let nodes = lab.kubectl(&["get", "pods", "-n", SHOP, "-o", "jsonpath={..nodeName} {..ready}"])?;
-        ensure!(nodes.trim() == "a true", "the pods have {nodes}");
+        ensure!(nodes.trim() == format!("{node} true"), "the pods have {nodes}");
         Ok(())
     })?;
 
-    let old_services = SERVICES.map(|(name, _)| name);
     let before = owners(&platform, &old_services)?;
-    ensure!(before.iter().any(|owner| owner != "a"), "every address is with the pod already");
+    ensure!(before.iter().any(|owner| owner != node), "every address is with the pod already");
     let ensure_owners = || {
         let (old, new) = (owners(&platform, &old_services)?, owners(&platform, &["new", "deleted"])?);
-        ensure!(old == before && new == ["a", "a"], "{before:?} became {old:?}, and the new Services have {new:?}");
+        ensure!(old == before && new == [node, node], "{before:?} became {old:?}, and the new Services have {new:?}");
         Ok(())
     };
 
