@@ -349,7 +349,7 @@ impl<'a> Field<'a> {
         let (Some(length), false) = (self.peer_length, is_known) else { return self.warn(NOT_CONVERTED) };
 
         let (peer, rest) = self.path.split_at(length);
-        let read = self.object.read.borrow().clone();
+        let read = self.object.read.borrow();
         let known = Vec::from_iter(read.iter().filter_map(|path| Some(path.strip_prefix(peer)?.to_owned())));
         let closest = redaction::cause::closest(rest, &known);
         let hint = closest.map(|name| format!("; did you mean {}?", name.trim_start_matches('.'))).unwrap_or_default();

@@ -1,8 +1,8 @@
 //! The new addresses that no conflict probe has cleared, and the trials of those that lbstack has picked.
 //!
 //! An address is tentative from its allocation until a node announces it, or has probed for it without a reply. It
-//! becomes tentative again if a foreign host answers for it while no node announces it or has a route ready. Speakers send no route to a
-//! tentative address in the nodes' subnets.
+//! becomes tentative again if a foreign host answers for it while no node announces it or has a route ready. Speakers
+//! send no route to a tentative address in the nodes' subnets.
 //!
 //! A tentative address that lbstack has picked is also on trial: if a foreign host answers for it, its Services get
 //! another. The trial ends for good when clients may have used the address, or when a holder requests or reserves it.

@@ -5,7 +5,8 @@
 //!
 //! The condition's message is also stored state. After a restart, the allocator reads back the pool of each address,
 //! the expiry of a renumbered Service's old address, the digest of the sharing terms, the rank on a shared address,
-//! which node has or had an address, and which addresses are tentative. Every release must be able to read the format of earlier ones.
+//! which node has or had an address, and which addresses are tentative. Every release must be able to read the format
+//! of earlier ones.
 
 use crate::address::input::request::Refusal;
 use crate::address::{ServiceKey, pool_name};

@@ -242,16 +242,17 @@ impl Announcements {
 
     /// Whether a live node would send a route to an address if it had a session.
     pub(crate) fn awaits_session(&self, address: IpAddr) -> bool {
-        let lacks_session =
-            |group: &&Group| group.withheld.as_ref().is_some_and(|why| why.is(AnnouncementReason::NoSession));
-        self.groups.iter().filter(lacks_session).any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
+        let mut groups = self.withheld_for(AnnouncementReason::NoSession);
+        groups.any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
     }
 
     /// The addresses that a live node withholds because another host uses them.
     pub(crate) fn in_use(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
-        let is_conflict = |why: &Why| why.is(AnnouncementReason::AddressInUse);
-        let groups = self.groups.iter().filter(move |group| group.withheld.as_ref().is_some_and(is_conflict));
-        groups.flat_map(|group| group.ranges.iter().cloned())
+        self.withheld_for(AnnouncementReason::AddressInUse).flat_map(|group| group.ranges.iter().cloned())
+    }
+
+    fn withheld_for(&self, reason: AnnouncementReason) -> impl Iterator<Item = &Group> {
+        self.groups.iter().filter(move |group| group.withheld.as_ref().is_some_and(|why| why.is(reason)))
     }
 
     /// Names the dead speakers whose last reports announce an address.

@@ -70,8 +70,8 @@ fn is_misspelt(key: &str) -> bool {
 /// `metal3.io` belongs to another product.
 fn recalls_ours(prefix: &str) -> bool {
     let has_typos = |word: &str, known: &str| word.len() >= known.len() && is_within(MAX_TYPOS, word, known);
-    let words = || prefix.split(['.', '-']);
-    PREFIX_PARTS.iter().any(|known| letters(prefix).contains(known) || words().any(|word| has_typos(word, known)))
+    let (joined, words) = (letters(prefix), || prefix.split(['.', '-']));
+    PREFIX_PARTS.iter().any(|known| joined.contains(known) || words().any(|word| has_typos(word, known)))
 }
 
 /// Refuses a request whose pool or address is under a misspelt key. The Service would otherwise get an address of another
