@@ -394,7 +394,7 @@ pub struct MemberRecord {
     pub draining: bool,
     /// The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200.
     /// `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is
-    /// healthy. A node with a `fault` also has `Sick`, which all releases obey.
+    /// healthy.
     #[serde(default)]
     pub kube_proxy: KubeProxyHealth,
     /// Why the node may not forward, if the cause is not its kube-proxy.
@@ -421,7 +421,7 @@ pub struct MemberFault {
     /// `Booting`: the node's network plugin or its pods have not started. `TakenOut`: `fastFailover.paths` has taken the
     /// node out.
     pub reason: String,
-    /// The real health of the node's kube-proxy.
+    /// The health of the node's kube-proxy.
     #[serde(default)]
     pub kube_proxy: KubeProxyHealth,
 }

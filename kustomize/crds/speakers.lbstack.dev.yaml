@@ -319,7 +319,7 @@ spec:
                     properties:
                       kubeProxy:
                         default: Unknown
-                        description: The real health of the node's kube-proxy.
+                        description: The health of the node's kube-proxy.
                         enum:
                         - Unknown
                         - Healthy
@@ -362,7 +362,7 @@ spec:
                     type: array
                   kubeProxy:
                     default: Unknown
-                    description: "The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200. `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is healthy. A node with a `fault` also has `Sick`, which all releases obey."
+                    description: "The health of the node's kube-proxy. `Unknown`: it has never responded. `Healthy`: its health check returns 200. `Sick`: its health check returns 503, or it refuses connections while kube-proxy on another live node is healthy."
                     enum:
                     - Unknown
                     - Healthy

@@ -61,7 +61,7 @@ pub enum Start {
 
 impl Start {
     /// `published` is this node's record in the API server, or in the state file. A predecessor that still runs proves
-    /// the same boot, even if it is of a release without boots.
+    /// the same boot.
     #[must_use]
     pub fn of(published: Option<&MemberRecord>, boot: Boot, has_predecessor: bool) -> Self {
         match published {

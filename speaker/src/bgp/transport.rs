@@ -54,9 +54,8 @@ impl Transport {
         Self::Resolving(resolve.boxed())
     }
 
-    /// Continues a connection of the previous speaker, which may be of a release that set no keepalive.
+    /// Continues a connection of the previous speaker. The socket keeps its options.
     pub(super) fn adopt(socket: OwnedFd) -> io::Result<Self> {
-        detect_silence(&SockRef::from(&socket))?;
         TcpStream::from_std(socket.into()).map(Self::Open)
     }
 
@@ -160,7 +159,8 @@ async fn connect(config: PeerConfig, path: Path, port: Option<u16>) -> Result<Tc
 fn socket(config: &PeerConfig, path: Path, port: Option<u16>) -> io::Result<Socket> {
     let socket = control_socket(path.peer, Type::STREAM, config.ttl(), config.vrf.as_deref())?;
     socket.set_tcp_nodelay(true)?;
-    detect_silence(&socket)?;
+    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE_INTERVAL).with_interval(PROBE_INTERVAL))?;
+    socket.set_tcp_user_timeout(Some(SILENCE_LIMIT))?;
     if let Some(ttl) = config.minimum_ttl() {
         set_minimum_ttl(&socket, path.peer, ttl).map_err(|error| context("cannot enable ttlSecurity", &error))?;
     }
@@ -175,11 +175,6 @@ fn socket(config: &PeerConfig, path: Path, port: Option<u16>) -> io::Result<Sock
         bind(0).map_err(|error| context("cannot bind the source address", &error))?;
     }
     Ok(socket)
-}
-
-fn detect_silence(socket: &Socket) -> io::Result<()> {
-    socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE_INTERVAL).with_interval(PROBE_INTERVAL))?;
-    socket.set_tcp_user_timeout(Some(SILENCE_LIMIT))
 }
 
 fn context(step: &str, error: &io::Error) -> io::Error {

@@ -82,7 +82,6 @@ struct SavedService {
     /// Only for a `Local` Service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     held_since: Option<u32>,
-    /// Only since 0.9.0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     ranks: Vec<(IpAddr, u32)>,
     nodes: Vec<String>,
@@ -122,7 +121,6 @@ struct SavedNode {
     cordoned: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     taints: Vec<String>,
-    /// Only since 0.9.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     kubelet_port: Option<u16>,
 }

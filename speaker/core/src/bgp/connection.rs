@@ -73,10 +73,8 @@ pub struct Snapshot {
     /// The settings in use, without the password.
     pub(super) settings: PeerConfig,
     offer: Offer,
-    /// The hold time in our OPEN. If it is absent, that was the `hold_time` of the settings.
-    #[serde(default)]
-    offered_hold_time: Option<u16>,
-    #[serde(default)]
+    /// The hold time in our OPEN, in seconds.
+    offered_hold_time: u16,
     pub(super) first_offer: FirstOffer,
     local: LocalAddresses,
     /// Has the negotiated hold time in place of the router's own.
@@ -150,8 +148,7 @@ impl Connection {
             end_of_rib_sent: true,
             is_silent: false,
         };
-        let hold_time = snapshot.offered_hold_time.unwrap_or(context.config.last_offer());
-        let mut connection = Self::new(phase, snapshot.offer, hold_time, snapshot.local, context.now);
+        let mut connection = Self::new(phase, snapshot.offer, snapshot.offered_hold_time, snapshot.local, context.now);
         if connection.silence_limit(context.config).is_some() {
             connection.last_received = context.now.checked_sub(snapshot.silent_for).unwrap_or(context.now);
             connection.set_silent(connection.negotiated().is_some_and(|hold| snapshot.silent_for >= hold));
@@ -191,7 +188,7 @@ impl Connection {
             fingerprint,
             settings: PeerConfig { password: None, ..config.clone() },
             offer: self.offer,
-            offered_hold_time: Some(self.offered_hold_time),
+            offered_hold_time: self.offered_hold_time,
             first_offer,
             local: self.local,
             router: RouterOpen { hold_time: self.hold_time()?, ..router.clone() },

@@ -545,7 +545,7 @@ fn health(byte: u8) -> KubeProxy {
 
 fn status(bytes: &mut Reader<'_>) -> Option<Status> {
     let flags = bytes.u8()?;
-    let mut kube_proxy = health(bytes.u8()?);
+    let kube_proxy = health(bytes.u8()?);
     let flaps = bytes.u8()?;
 
     let fault = match bytes.u8() {
@@ -553,10 +553,6 @@ fn status(bytes: &mut Reader<'_>) -> Option<Status> {
         Some(TAKEN_OUT) => Some(NodeFault::TakenOut),
         _ => None,
     };
-    // With a fault, 0.8.0 writes "unhealthy" above, and the real health here.
-    if fault.is_some() {
-        kube_proxy = bytes.u8().map_or(kube_proxy, health);
-    }
 
     let hold_down = if flags & HOLDING == 0 { HoldDown::Free } else { HoldDown::Holding { flaps } };
     let facts = MemberRecord {

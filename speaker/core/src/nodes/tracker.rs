@@ -94,8 +94,7 @@ impl Table {
     }
 }
 
-/// The recent past of the other nodes, which a speaker passes to its successor. Later releases read this format,
-/// and 0.8.0 reads and writes `heard`.
+/// The recent past of the other nodes, which a speaker passes to its successor. Other releases read this format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeHistory {

@@ -11,8 +11,7 @@ use super::boot::Boot;
 use super::names::{InterfaceName, SegmentId};
 use crate::mac::Mac;
 
-/// The version of the election rule, which the record carries. A speaker of 0.8.0 uses the lowest version among the live
-/// members, so a lower number would change its owners.
+/// The version of the election rule, which both formats of the record require.
 pub const ELECTION_RULE: u32 = 2;
 
 /// One row of the member table.
@@ -84,7 +83,7 @@ pub struct MemberRecord {
     pub kube_proxy: KubeProxy,
     /// Why the node may not forward, whatever its kube-proxy does.
     pub fault: Option<NodeFault>,
-    /// The node's boot. The record of 0.8.0 has none.
+    /// The node's boot. It is unknown if the record is of an earlier speaker.
     pub boot: Option<Boot>,
     /// Whether the API server on this node fails its readiness check.
     pub api_server_not_ready: bool,

@@ -23,8 +23,7 @@ pub(crate) fn own_record(links: &[Link], filter: &InterfaceFilter, own: &MemberR
         rule: ELECTION_RULE,
         boot: own.boot.map(|boot| boot.to_string()),
         draining: own.draining,
-        // After a rollback, the operator of 0.8.0 reads this record, and it ignores `fault`.
-        kube_proxy: if own.fault.is_some() { KubeProxyHealth::Unhealthy } else { public_health(own.kube_proxy) },
+        kube_proxy: public_health(own.kube_proxy),
         fault: own.fault.map(|fault| MemberFault::new(reason(fault), public_health(own.kube_proxy))),
         api_server_not_ready: own.api_server_not_ready,
         own_pods: own.own_pods,
@@ -73,7 +72,7 @@ pub(crate) fn interface(link: &Link) -> Interface {
     }
 }
 
-/// With a fault of a later release, the record's own `kubeProxy` stands.
+/// With a fault, 0.9.0 writes `Sick` in the record's own `kubeProxy`. That field stands if the fault is of a later release.
 fn fault_and_health(written: &Written) -> (Option<NodeFault>, KubeProxyHealth) {
     for known in [NodeFault::Booting, NodeFault::TakenOut] {
         if let Some(fault) = &written.fault

@@ -5,7 +5,7 @@
 //!
 //! The API server reports an object that stops matching the selector as deleted, so deletions mean nothing here.
 
-use http::{Request, Response, StatusCode};
+use http::{Request, Response};
 use kube::client::Body;
 use kube::runtime::watcher::{Config, InitialListStrategy};
 use kube::{Api, Client};
@@ -15,7 +15,7 @@ use super::{Events, config, events};
 use crate::cluster::object::SpeakerObject;
 
 const SELECTOR: &str = "fieldSelector=";
-/// `status.reportOnly!=true`, which also matches the speakers of releases that do not know the field.
+/// `status.reportOnly!=true`, which also matches a status without the field.
 const SELECTOR_WITHOUT_REPORTS: &str = "fieldSelector=status.reportOnly%21%3Dtrue%2C";
 
 pub(super) fn watch(client: Client, namespace: &str, node: &NodeName) -> Events<SpeakerObject> {
@@ -30,11 +30,7 @@ async fn send(client: Client, request: Request<Body>) -> kube::Result<Response<B
     let uri = request.uri().to_string();
     if uri.contains("watch=true") {
         let narrowed = Request::get(uri.replacen(SELECTOR, SELECTOR_WITHOUT_REPORTS, 1)).body(Body::empty());
-        let response = client.send(narrowed.map_err(kube::Error::HttpError)?).await?;
-        // The CRD of an earlier release does not allow the selector. Watching every write is only more expensive.
-        if response.status() != StatusCode::BAD_REQUEST {
-            return Ok(response);
-        }
+        return client.send(narrowed.map_err(kube::Error::HttpError)?).await;
     }
     client.send(request).await
 }
@@ -48,20 +44,19 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_the_watch_skips_reports_and_only_if_the_crd_allows_it() {
+    async fn only_the_watch_skips_reports() {
         let (service, mut server) = mock::pair::<Request<Body>, Response<Body>>();
         tokio::spawn(watch(Client::new(service, "default"), "lbstack-system", &"a".into()).count());
         let list = json!({"metadata": {"resourceVersion": "7"}, "items": []});
         let exchanges = [
-            (false, "fieldSelector=metadata.name%21%3Da", 200, list),
-            (true, "fieldSelector=status.reportOnly%21%3Dtrue%2Cmetadata.name%21%3Da", 400, json!({})),
-            (true, "fieldSelector=metadata.name%21%3Da", 200, json!({})),
+            (false, "fieldSelector=metadata.name%21%3Da", list),
+            (true, "fieldSelector=status.reportOnly%21%3Dtrue%2Cmetadata.name%21%3Da", json!({})),
         ];
-        for (is_watch, selector, code, body) in exchanges {
+        for (is_watch, selector, body) in exchanges {
             let (request, respond) = server.next_request().await.unwrap();
             let query: Vec<_> = request.uri().query().unwrap().split('&').collect();
             assert!(query.contains(&selector) && query.contains(&"resourceVersion=7") == is_watch, "{query:?}");
-            respond.send_response(Response::builder().status(code).body(body.to_string().into_bytes().into()).unwrap());
+            respond.send_response(Response::new(body.to_string().into_bytes().into()));
         }
     }
 }

@@ -73,7 +73,8 @@ impl<'a> Fixture<'a> {
         until("every warning to clear", DEFAULT_TIMEOUT, || {
             for node in NODES {
                 let status = self.status(node)?;
-                ensure!(status["member"]["kubeProxy"] == "Healthy", "node {node} has {}", status["member"]);
+                let member = &status["member"];
+                ensure!(member["kubeProxy"] == "Healthy" && member["fault"].is_null(), "node {node} has {member}");
                 ensure!(items(&status["warnings"]).next().is_none(), "node {node} has {}", status["warnings"]);
             }
             self.cluster.platform.ensure_not_degraded()

@@ -144,7 +144,8 @@ fn wait_members(lab: &Lab, hosts: &Hosts<'_>) -> Result<()> {
         let name = &guest.host.name;
         until(&format!("node {name} to be available"), TIMEOUT, || {
             let member = &speaker_status(lab, name)?["member"];
-            ensure!(member["kubeProxy"] == "Healthy" && member["draining"] != true, "its record is {member}");
+            let forwards = member["kubeProxy"] == "Healthy" && member["fault"].is_null();
+            ensure!(forwards && member["draining"] != true, "its record is {member}");
             let holding =
                 guest.run("sleep 0.3; wget -qO- http://127.0.0.1:7947/metrics | grep ^lbstack_membership_holding")?;
             ensure!(holding.trim_end().ends_with(" 0"), "it is in its hold-down");

@@ -284,9 +284,3 @@ fn booting_node_publishes_its_fault_and_the_real_health_of_kube_proxy() {
     assert!(bytes(&booting).windows(section.len()).any(|window| window == section));
     assert_eq!(Record::decode(&bytes(&booting)), Ok(booting));
 }
-
-#[test]
-fn booting_node_of_0_8_has_the_real_health_after_its_fault() {
-    let facts = with(STATUS, &[0, 2, 0, BOOTING, 1]).unwrap().facts;
-    assert_eq!((facts.kube_proxy, facts.fault), (KubeProxy::Healthy, Some(NodeFault::Booting)));
-}

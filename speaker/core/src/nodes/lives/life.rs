@@ -305,7 +305,7 @@ impl Life {
     fn handle_speaker_back(&mut self, node: &NodeState<'_>, now: Instant) {
         self.reconnects_until = Some(now + RECONNECT_TIME);
 
-        // A record has no boot if it is of 0.8.0, or of an earlier speaker.
+        // A record has no boot if it is of an earlier speaker.
         let may_have_booted = node.is_alive() && node.record.is_some_and(|record| record.boot.is_none());
         match self.state {
             State::Dead { is_confirmed: true } | State::Returning if may_have_booted => self.enter(State::Booting, now),

@@ -71,13 +71,15 @@ fn own(links: &[Link], filter: &InterfaceFilter) -> Written {
 }
 
 #[test]
-fn booting_or_taken_out_node_shows_a_sick_kube_proxy_only_to_the_operator_of_0_8() {
+fn booting_or_taken_out_node_has_the_real_health_of_kube_proxy_also_in_the_record_of_0_9() {
     for fault in [NodeFault::Booting, NodeFault::TakenOut] {
         let own = MemberRecord { kube_proxy: KubeProxy::Healthy, fault: Some(fault), ..MemberRecord::default() };
         let written = own_record(&[], &InterfaceFilter::default(), &own);
-        assert_eq!(written.kube_proxy, KubeProxyHealth::Unhealthy);
+        assert_eq!(written.kube_proxy, KubeProxyHealth::Healthy);
 
-        let read = record(&written, None);
-        assert_eq!((read.kube_proxy, read.fault), (KubeProxy::Healthy, Some(fault)));
+        let of_previous_release = Written { kube_proxy: KubeProxyHealth::Unhealthy, ..written.clone() };
+        for read in [record(&written, None), record(&of_previous_release, None)] {
+            assert_eq!((read.kube_proxy, read.fault), (KubeProxy::Healthy, Some(fault)));
+        }
     }
 }
