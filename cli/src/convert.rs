@@ -41,6 +41,7 @@ pub(crate) mod render;
 mod selector;
 mod services;
 mod source;
+mod text;
 mod unused;
 mod workload;
 

@@ -46,6 +46,11 @@ pub(crate) fn warn(message: &str) {
     eprintln!("{} {}", Tone::Warning.paint_for(&io::stderr(), "warning:"), safe(message));
 }
 
+/// Writes one step of a long task to standard error.
+pub(crate) fn progress(step: &str) {
+    eprintln!("… {}", safe(step));
+}
+
 /// Replaces the characters that could move the cursor, start a line or reorder text by visible escapes.
 pub(crate) fn safe(text: &str) -> Cow<'_, str> {
     let is_unsafe = |c: char| {

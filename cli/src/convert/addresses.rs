@@ -6,7 +6,8 @@ use gitops::substitute::has_variable;
 use operator_core::address::input::notation;
 use operator_core::address::{AddressRange, Family};
 
-use super::source::{Field, split};
+use super::source::Field;
+use super::text::split;
 
 /// How many entries the stack's schema allows in one pool.
 const MOST_ENTRIES: usize = 60;

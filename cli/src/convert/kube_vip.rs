@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use super::addresses::Addresses;
 use super::draft::{Draft, Protocol, without_defaults};
 use super::notes::COLD_START;
-use super::source::{self, Field, Object, split};
+use super::source::{self, Field, Object};
+use super::text::split;
 use super::{chart, helm, password, selector, workload};
 use crate::cluster::platform::is_kube_vip;
 

@@ -11,7 +11,7 @@ use gitops::yaml::{Document, Place};
 use redaction::{is_assigned_in, names_secret};
 use serde_json::Value;
 
-use super::source::split;
+use super::text::split;
 use crate::output::list;
 use crate::repository::passwords::first_word;
 

@@ -24,10 +24,9 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::plan::{Case, Plan};
-use super::render::progress;
 use super::wire::PORT;
 use crate::cluster::connection::{cause, resource};
-use crate::output::{count, warn};
+use crate::output::{count, progress, warn};
 
 /// How long the objects outlive the command's last sign of life.
 pub(super) const LIFETIME: Duration = Duration::from_secs(20);

@@ -1,4 +1,4 @@
-//! Shows the plan, the progress and the outcome on a terminal.
+//! Shows the plan and the outcome on a terminal.
 
 use crds::names::object::TEST as NAME;
 
@@ -7,11 +7,6 @@ use super::plan::Plan;
 use super::verdict::{NodeResult, Outcome, PoolResult};
 use crate::cluster::platform::Severity;
 use crate::output::{Tone, list, safe, table};
-
-/// Writes one step to standard error.
-pub(super) fn progress(step: &str) {
-    eprintln!("… {}", safe(step));
-}
 
 /// The platform's findings, and all objects that the test may create.
 pub(crate) fn plan(plan: &Plan, server: &str) -> String {

@@ -12,10 +12,10 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::objects::{Backends, Objects, POLL};
 use super::plan::Case;
-use super::render::progress;
 use super::vantage;
 use super::wire::Connection;
 use crate::explain::why::redirect;
+use crate::output::progress;
 
 /// The time between two connections during a move, and so the resolution of a gap.
 const INTERVAL: Duration = Duration::from_millis(50);

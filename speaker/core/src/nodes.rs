@@ -15,10 +15,12 @@ use crate::view::{Availability, Cause, Liveness, MemberRecord, Node, NodeFault, 
 mod hold_down;
 pub mod lives;
 pub mod member_table;
+mod observation;
 mod own_record;
 mod tracker;
 
-pub use tracker::{NodeHistory, Nodes, Observation, OwnFacts, Table};
+pub use observation::{Observation, OwnFacts};
+pub use tracker::{NodeHistory, Nodes, Table};
 
 /// How well a node can carry traffic, from best to worst. A node that is not dead remains a last resort.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

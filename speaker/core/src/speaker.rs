@@ -72,7 +72,7 @@ impl Speaker {
     pub fn new(setup: Setup, now: Instant) -> Self {
         Self {
             known: Knowledge::default(),
-            health: HealthMonitor::new(&setup, now),
+            health: HealthMonitor::new(setup.boot, setup.has_predecessor, setup.node_rules.is_some(), now),
             nodes: Nodes::new(setup.node, setup.boot),
             announcer: Announcer::new(now),
             routing: Routing::default(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::member_table;
-use super::tracker::Observation;
+use super::observation::Observation;
 use crate::freshness::Deferral;
 use crate::mac::Mac;
 use crate::membership::MembershipInput;

@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use super::input::Setup;
 use super::knowledge::Observed;
 use crate::eligibility::{Arrivals, Health, HealthCheck};
 use crate::fitness::{AgentPorts, Assessment, Check, Fitness, ListedPods, Signals, Start};
@@ -65,11 +64,11 @@ enum OwnCheck {
 }
 
 impl HealthMonitor {
-    pub(super) fn new(setup: &Setup, now: Instant) -> Self {
+    pub(super) fn new(boot: Boot, has_predecessor: bool, has_node_rules: bool, now: Instant) -> Self {
         Self {
-            boot: setup.boot,
-            has_predecessor: setup.has_predecessor,
-            has_node_rules: setup.node_rules.is_some(),
+            boot,
+            has_predecessor,
+            has_node_rules,
             start: Start::default(),
             fitness: Fitness::new(Start::default(), false, now),
             arrivals: Arrivals::default(),
