@@ -72,7 +72,7 @@ pub(crate) struct Status {
     pools: Vec<PoolStatus>,
     full_pools: Vec<FullPool>,
     pool_maps: Vec<PoolMap>,
-    nodes: Vec<Node>,
+    nodes: Vec<NodeRow>,
     peers: Vec<PeerStatus>,
     sessions: Vec<Session>,
     /// The number of Services that lbstack serves.
@@ -121,7 +121,7 @@ struct FullPool {
 }
 
 #[derive(Debug, Serialize)]
-struct Node {
+struct NodeRow {
     name: String,
     /// Its speaker runs, so its report counts.
     ready: bool,
@@ -467,7 +467,7 @@ impl Status {
         let ranges = |protocol| announcements.announced_by(&name, protocol).iter().map(ToString::to_string).collect();
         let announces = Announces { layer2: ranges(Protocol::Layer2), bgp: ranges(Protocol::Bgp) };
         let [death_cost, drain_cost] = [Event::Death, Event::Drain].map(|event| self.worst_loss(event, &name));
-        self.nodes.push(Node {
+        self.nodes.push(NodeRow {
             costs: NodeCosts { death: death_cost, drain: drain_cost },
             name,
             ready,

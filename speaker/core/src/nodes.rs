@@ -27,21 +27,15 @@ pub use tracker::{NodeHistory, Nodes, Table};
 pub enum Rank {
     /// The node forwards, and takes addresses.
     Serving,
-    /// The node forwards, but leaves its addresses to serving nodes.
-    Deferring(Deferral),
+    /// The node forwards, but leaves its addresses to serving nodes: see [`Availability::HoldDown`]. It keeps its routes,
+    /// because membership never withdraws one.
+    HoldDown,
+    /// The node forwards, but leaves its addresses to serving nodes: see [`Availability::Draining`].
+    Draining,
     /// The node's speaker runs, but the node may not forward.
     Broken(Cause),
     /// The node has no live speaker.
     Dead(Death),
-}
-
-/// Why a node that forwards leaves its addresses to others.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Deferral {
-    /// See [`Availability::HoldDown`]. The node keeps its routes, because membership never withdraws one.
-    HoldDown,
-    /// See [`Availability::Draining`].
-    Draining,
 }
 
 /// Why a node has no live speaker.
@@ -91,8 +85,8 @@ impl View {
             _ if self.taken_out.contains_key(name) => Rank::Broken(Cause::NotForwarding),
             _ if let Some(cause) = reported_fault => Rank::Broken(cause),
             _ if state.is_network_unavailable() => Rank::Broken(Cause::Network),
-            _ if state.is_draining() => Rank::Deferring(Deferral::Draining),
-            _ if state.availability.defers_all() => Rank::Deferring(Deferral::HoldDown),
+            _ if state.is_draining() => Rank::Draining,
+            _ if state.availability.defers_all() => Rank::HoldDown,
             Some(Liveness::Alive { .. }) => Rank::Serving,
         };
         state
@@ -136,7 +130,7 @@ impl NodeState<'_> {
 
     /// Whether the node forwards, and means to keep its routes.
     pub(crate) fn is_fit(&self) -> bool {
-        matches!(self.rank, Rank::Serving | Rank::Deferring(Deferral::HoldDown))
+        matches!(self.rank, Rank::Serving | Rank::HoldDown)
     }
 
     pub(crate) fn is_taken_out(&self) -> bool {

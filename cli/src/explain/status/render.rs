@@ -6,7 +6,7 @@ use crds::speaker::{BFDState, SessionState};
 use k8s_openapi::jiff::Timestamp;
 
 use super::details::{self, Table};
-use super::{Node, Served, ServiceProblem, Session, Shown, Status, is_ready};
+use super::{NodeRow, Served, ServiceProblem, Session, Shown, Status, is_ready};
 use crate::cluster::platform::Severity;
 use crate::explain::hold_downs;
 use crate::explain::protections::State;
@@ -178,7 +178,7 @@ fn announcers(Served { layer2, bgp, .. }: &Served) -> String {
 fn nodes(status: &Status) -> Table {
     let mut nodes: Vec<_> = status.nodes.iter().collect();
     nodes.sort_by_key(|node| (node.ready && node.problems.is_empty(), node.hold_down_until.is_none()));
-    let row = |node: &Node| {
+    let row = |node: &NodeRow| {
         let mut row = vec![node.name.clone(), speaker_state(node), node.layer2.to_string(), node.bgp.to_string()];
         row.extend([&node.costs.death, &node.costs.drain].map(|cost| cost.clone().unwrap_or_default()));
         if !node.problems.is_empty() {
@@ -190,7 +190,7 @@ fn nodes(status: &Status) -> Table {
     with_problems(header, &["FOR", "PROBLEMS"], nodes.into_iter().map(row).collect())
 }
 
-fn speaker_state(node: &Node) -> String {
+fn speaker_state(node: &NodeRow) -> String {
     let state = match (node.ready, node.draining) {
         (false, _) if node.dead => "Dead",
         (false, _) => "NotReady",

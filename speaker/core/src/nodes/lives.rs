@@ -66,13 +66,13 @@ pub struct Outages {
 /// The pods of a node that has booted, or has been away for too long.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostPods {
-    pub(crate) cause: Loss,
+    pub(crate) cause: PodLoss,
     /// Those that were listed during the failure. An EndpointSlice forgets a replaced pod.
     pub(crate) pods: Arc<BTreeSet<IpAddr>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Loss {
+pub(crate) enum PodLoss {
     Dead,
     TakenOut,
     Booted,

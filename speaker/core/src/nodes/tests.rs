@@ -12,13 +12,10 @@ fn worst_fact_about_a_node_decides_its_rank() {
     let steps: [(Change, Rank); 11] = [
         (|_| {}, Rank::Dead(Death::NoSpeaker)),
         (|view| _ = member(view), Rank::Serving),
-        (|view| member(view).availability = Availability::HoldDown, Rank::Deferring(Deferral::HoldDown)),
-        (|view| member(view).availability = Availability::Draining, Rank::Deferring(Deferral::Draining)),
+        (|view| member(view).availability = Availability::HoldDown, Rank::HoldDown),
+        (|view| member(view).availability = Availability::Draining, Rank::Draining),
         (|view| view.nodes.entry("b".into()).or_default().network_unavailable = true, Rank::Broken(Cause::Network)),
-        (
-            |view| view.nodes.entry("b".into()).or_default().network_unavailable = false,
-            Rank::Deferring(Deferral::Draining),
-        ),
+        (|view| view.nodes.entry("b".into()).or_default().network_unavailable = false, Rank::Draining),
         (
             |view| Arc::make_mut(member(view).record.as_mut().unwrap()).fault = Some(NodeFault::Booting),
             Rank::Broken(Cause::Network),

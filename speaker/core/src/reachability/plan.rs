@@ -20,7 +20,7 @@ use crate::cluster::Cluster;
 use crate::eligibility::{Holding, Prospect};
 use crate::incremental::{SharedMap, Tracker};
 use crate::layer2::election::{AddressDecision, Announcements};
-use crate::nodes::{Deferral, NodeState, Rank};
+use crate::nodes::{NodeState, Rank};
 use crate::view::{Endpoints, Interface, KubeProxy, NodeName, Port, Probing, Service, SpeakerEndpoint, View};
 use crate::{Mac, hash};
 
@@ -149,7 +149,7 @@ impl<'a> Pass<'a> {
 
         // A drained node still forwards, so it is the control of last resort.
         let steady = serving.iter().filter(|candidate| self.is_steady(holding, &candidate.node));
-        let drained = serving.iter().filter(|candidate| candidate.node.rank == Rank::Deferring(Deferral::Draining));
+        let drained = serving.iter().filter(|candidate| candidate.node.rank == Rank::Draining);
         let controls = Vec::from_iter(steady.chain(drained).copied());
 
         for through in serving {
@@ -192,7 +192,7 @@ impl<'a> Pass<'a> {
 
         // Other nodes send clients to the pods that remain on a drained node. It may also be the only one that can show
         // that a failing Service works elsewhere.
-        node.rank == Rank::Deferring(Deferral::Draining)
+        node.rank == Rank::Draining
             && holding
                 .services()
                 .any(|service| service.probing.is_failing || service.endpoints_for(holding.address).on(node.name))

@@ -103,7 +103,7 @@ impl<'a, 'c> Others<'a, 'c> {
         // A drained node restores its route only when it sees that pod terminate, so the two routes overlap.
         let view = self.cluster.view;
         let has_overlapped = own.is_broken || !self.holding.is_listed(&view.node, &view.departing);
-        if matches!(other.rank, Rank::Deferring(_)) && may_yield && has_overlapped {
+        if matches!(other.rank, Rank::HoldDown | Rank::Draining) && may_yield && has_overlapped {
             return has_better_endpoints || (has_equal_endpoints && own.is_broken);
         }
 

@@ -39,7 +39,7 @@ impl UnusedAddresses {
     /// Takes the state of this node before an election. Returns whether it is still starting, which concerns all addresses.
     pub(super) fn handle_own_node(&mut self, view: &View, health: &Assessment, owners_unverified: bool) -> bool {
         let was_starting = self.is_starting.unwrap_or(health.start != Start::Restart);
-        let forwards = matches!(view.node_state(&view.node).rank, Rank::Serving | Rank::Deferring(_));
+        let forwards = matches!(view.node_state(&view.node).rank, Rank::Serving | Rank::HoldDown | Rank::Draining);
         *self.is_starting.insert(health.is_starting || (was_starting && (owners_unverified || !forwards)))
     }
 

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 
 use super::Connection;
 use crate::incremental::Tracker;
-use crate::nodes::lives::{FailedNodes, Failure, Loss, LostPods, Outages};
+use crate::nodes::lives::{FailedNodes, Failure, LostPods, Outages, PodLoss};
 use crate::view::{NodeName, OwnPods, View};
 
 /// What may have happened to a connection.
@@ -96,10 +96,10 @@ impl SuspectFinder {
             // A pod on another node may have got the address of a replaced one.
             let suspicion = match node.as_ref().and_then(|node| self.suspects.lost.get_key_value(node)) {
                 None => None,
-                Some((_, LostPods { cause: Loss::Booted, .. })) => Some(Suspicion::PodGone),
+                Some((_, LostPods { cause: PodLoss::Booted, .. })) => Some(Suspicion::PodGone),
                 Some((node, _)) if !client_gains(view, failed, address, *pod, node) => None,
-                Some((_, LostPods { cause: Loss::Dead, .. })) => Some(Suspicion::PodGone),
-                Some((_, LostPods { cause: Loss::TakenOut, .. })) => Some(Suspicion::PodCutOff),
+                Some((_, LostPods { cause: PodLoss::Dead, .. })) => Some(Suspicion::PodGone),
+                Some((_, LostPods { cause: PodLoss::TakenOut, .. })) => Some(Suspicion::PodCutOff),
             };
             listed.insert(*pod, suspicion);
         }

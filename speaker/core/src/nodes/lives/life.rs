@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 
 use super::kubelet::{Kubelet, KubeletAnswer, KubeletCheck, Purpose};
-use super::{Failure, Loss, LostPods, Outages};
+use super::{Failure, LostPods, Outages, PodLoss};
 use crate::fitness::BOOT_TIME;
 use crate::nodes::{Death, NodeState, Rank};
 use crate::view::{Boot, Liveness, Member, NodeName, View};
@@ -355,12 +355,12 @@ impl Life {
         }
     }
 
-    fn loss(&self) -> Option<Loss> {
+    fn loss(&self) -> Option<PodLoss> {
         match (self.state, self.failure?.0) {
-            (State::Booting, Failure::Returning) => Some(Loss::Booted),
+            (State::Booting, Failure::Returning) => Some(PodLoss::Booted),
             _ if !self.is_past_grace_period => None,
-            (_, Failure::TakenOut) => Some(Loss::TakenOut),
-            (_, Failure::Dead | Failure::Returning) => Some(Loss::Dead),
+            (_, Failure::TakenOut) => Some(PodLoss::TakenOut),
+            (_, Failure::Dead | Failure::Returning) => Some(PodLoss::Dead),
             (_, Failure::ShuttingDown | Failure::Hung) => None,
         }
     }

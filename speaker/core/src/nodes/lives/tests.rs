@@ -161,7 +161,7 @@ fn boot_counts_also_for_a_speaker_that_has_missed_the_death() {
     for show_boot in signs {
         let mut observer = Observer::new(Process);
         show_boot(observer.record());
-        assert_eq!((observer.wait(1), observer.outages().lost["3"].cause), (Some(Returning), Loss::Booted));
+        assert_eq!((observer.wait(1), observer.outages().lost["3"].cause), (Some(Returning), PodLoss::Booted));
     }
 }
 
