@@ -19,8 +19,8 @@ use k8s_openapi::jiff::Timestamp;
 use speaker_core::bgp::Family;
 use speaker_core::view::Established;
 use speaker_core::view::{
-    EndpointConditions, Endpoints, Few, Labels, Node, NodeName, PodSlice, Port, PortName, Probing, Selection,
-    TrafficPolicy,
+    Backends, EndpointConditions, Endpoints, Few, Node, NodeName, PodSlice, Port, PortName, Probing, Service,
+    ServiceName, TrafficPolicy,
 };
 
 use super::record;
@@ -42,23 +42,9 @@ const CILIUM_PLACEHOLDER: &str = "192.192.192.192";
 /// The fields of a Service that the speaker uses, apart from its endpoints.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ServiceFacts {
-    pub(crate) labels: Labels,
-    pub(crate) addresses: Few<IpAddr>,
-    pub(crate) traffic_policy: TrafficPolicy,
+    /// It has no endpoints, backends or allocation number yet.
+    pub(crate) service: Service,
     pub(crate) class: Option<String>,
-    pub(crate) held_since: u32,
-    pub(crate) ranks: Box<[(IpAddr, u32)]>,
-    /// Its condition reports that a foreign host uses one of its addresses.
-    pub(crate) in_use: bool,
-    pub(crate) tentative: Box<[IpAddr]>,
-    pub(crate) accepted_selection: Option<Selection>,
-    /// It is announced even without endpoints.
-    pub(crate) always_announce: bool,
-    pub(crate) has_source_ranges: bool,
-    pub(crate) skips_relay: bool,
-    pub(crate) ports: Few<Port>,
-    pub(crate) health_check_port: Option<u16>,
-    pub(crate) probing: Probing,
     /// The ports for which a node rule may pick the pods.
     pub(crate) named_ports: Few<(Port, PortName)>,
     /// lbstack or MetalLB already announces its addresses, so they need no probe.
@@ -67,12 +53,16 @@ pub(crate) struct ServiceFacts {
 
 /// Translates a Service; `None` if it holds no load-balancer address. Only the labels in `label_keys` (sorted) are
 /// kept: ten thousand Services have many labels, and selectors use few.
-pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<ServiceFacts> {
+pub(crate) fn service(name: ServiceName, object: &ServiceObject, label_keys: &[String]) -> Option<ServiceFacts> {
     if object.spec.type_.as_deref() != Some("LoadBalancer") {
         return None;
     }
     let ingress = object.status.load_balancer.ingress.iter();
     let addresses: Few<IpAddr> = ingress.filter_map(|entry| entry.ip.as_deref()?.parse().ok()).collect();
+    if addresses.is_empty() {
+        return None;
+    }
+
     let labels = object.metadata.labels.iter().flatten();
     let mut conditions = object.status.conditions.iter();
     let announced = conditions.find(|condition| condition.type_ == ConditionType::ServiceAnnounced.as_str());
@@ -84,12 +74,12 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
     let is_local = spec.external_traffic_policy.as_deref() == Some("Local");
     let ports = spec.ports.iter().flatten().filter(|_| exemption.is_none());
     let allocation = allocated(object).map_or("", |condition| &condition.message);
-    (!addresses.is_empty()).then(|| ServiceFacts {
+    let service = Service {
+        name,
         labels: asked_for.map(|(key, value)| (key.as_str(), value.as_str())).collect(),
         ranks: if is_local { ranks(allocation, &addresses) } else { Box::default() },
         addresses,
         traffic_policy: if is_local { TrafficPolicy::Local } else { TrafficPolicy::Cluster },
-        class: object.spec.load_balancer_class.clone(),
         held_since: held_since(object).unwrap_or(u32::MAX),
         in_use: announced.is_some_and(|condition| condition.reason == AnnouncementReason::AddressInUse.as_str()),
         tentative: Tentative::all_in(allocation).map(|tentative| tentative.address).collect(),
@@ -100,6 +90,14 @@ pub(crate) fn service(object: &ServiceObject, label_keys: &[String]) -> Option<S
         ports: spec.ports.iter().flatten().map(port).collect(),
         health_check_port: object.spec.health_check_node_port,
         probing: probing(object, exemption.is_some_and(Exemption::pins_clients)),
+        endpoints: Endpoints::default(),
+        endpoints_v6: None,
+        allocation: 0,
+        backends: Backends::default(),
+    };
+    Some(ServiceFacts {
+        service,
+        class: object.spec.load_balancer_class.clone(),
         named_ports: ports.map(|it| (port(it), it.name.as_str().into())).collect(),
         in_service: annotation::METALLB_ALLOCATED.into_iter().any(|key| annotated(key).is_some())
             || announced.is_some_and(|condition| condition.status == "True"),

@@ -75,53 +75,15 @@ impl Services {
     /// Stores a Service; `facts` is `None` if it holds no address. Like the methods below, returns whether the joined
     /// state changed.
     pub(super) fn put_service(&mut self, name: &ServiceName, facts: Option<ServiceFacts>) -> bool {
-        let Some(ServiceFacts {
-            labels,
-            addresses,
-            traffic_policy,
-            class,
-            held_since,
-            ranks,
-            in_use,
-            tentative,
-            accepted_selection,
-            always_announce,
-            has_source_ranges,
-            skips_relay,
-            ports,
-            health_check_port,
-            probing,
-            named_ports,
-            in_service,
-        }) = facts
-        else {
+        let Some(ServiceFacts { service, class, named_ports, in_service }) = facts else {
             return self.held.remove(name) && self.publish(name);
         };
         let name = self.shared(name);
         let (endpoints, endpoints_v6) = self.endpoints_of(&name);
         let class = class.map(|class| self.classes.get(class.as_str()));
-        let allocation = self.allocation_of(&name, &addresses, in_service);
-        let service = Service {
-            name: name.clone(),
-            labels,
-            addresses,
-            traffic_policy,
-            endpoints,
-            endpoints_v6,
-            allocation,
-            held_since,
-            ranks,
-            in_use,
-            tentative,
-            accepted_selection,
-            always_announce,
-            has_source_ranges,
-            skips_relay,
-            ports,
-            health_check_port,
-            probing,
-            backends: self.backends_of(&name, named_ports),
-        };
+        let allocation = self.allocation_of(&name, &service.addresses, in_service);
+        let backends = self.backends_of(&name, named_ports);
+        let service = Service { name: name.clone(), endpoints, endpoints_v6, allocation, backends, ..service };
         self.held.put(name.clone(), HeldService { service: Arc::new(service), class }) && self.publish(&name)
     }
 

@@ -39,8 +39,9 @@ impl Watched for ServiceObject {
     }
 
     fn apply(self, cluster: &mut Cluster, now: Instant) {
-        let facts = observe::service(&self, &cluster.label_keys);
-        let changed = cluster.services.put_service(&name(&self), facts);
+        let name = name(&self);
+        let facts = observe::service(name.clone(), &self, &cluster.label_keys);
+        let changed = cluster.services.put_service(&name, facts);
         cluster.services_changed(changed, now);
     }
 

@@ -10,11 +10,11 @@ fn a_service_that_holds_addresses_is_read() {
         "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1", "ipMode": "VIP"}, {"ip": "2001:db8::1"}]}},
     }))
     .unwrap();
-    assert_eq!(*facts.addresses, ["192.0.2.1".parse::<IpAddr>().unwrap(), "2001:db8::1".parse().unwrap()]);
-    assert_eq!(facts.traffic_policy, TrafficPolicy::Local);
+    assert_eq!(*facts.service.addresses, ["192.0.2.1".parse::<IpAddr>().unwrap(), "2001:db8::1".parse().unwrap()]);
+    assert_eq!(facts.service.traffic_policy, TrafficPolicy::Local);
     assert_eq!(facts.class.as_deref(), Some("example.com/x"));
-    assert_eq!(facts.labels.get("tier"), Some("front"));
-    assert_eq!(facts.labels.get("app"), None, "no selector asks for it");
+    assert_eq!(facts.service.labels.get("tier"), Some("front"));
+    assert_eq!(facts.service.labels.get("app"), None, "no selector asks for it");
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn annotation_selects_the_probed_ports_by_number_or_name() {
             "spec": {"type": "LoadBalancer", "ports": ports},
             "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}},
         }));
-        facts.unwrap().probing.ports.to_vec()
+        facts.unwrap().service.probing.ports.to_vec()
     };
     assert_eq!(probed("True").len(), 8);
     for list in ["2,9", " p9, 2/TCP,", "2 P9 70000"] {
@@ -45,6 +45,7 @@ fn in_use_is_read_from_the_condition() {
         let status = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}, "conditions": conditions});
         read_service(json!({"metadata": {"name": "x"}, "spec": {"type": "LoadBalancer"}, "status": status}))
             .unwrap()
+            .service
             .in_use
     };
     assert!(in_use("lbstack.dev/Announced", "AddressInUse"));
@@ -61,7 +62,7 @@ fn rank_of_a_local_service_is_read_for_each_address() {
     });
     let spec = json!({"type": "LoadBalancer", "externalTrafficPolicy": "Local"});
     let facts = read_service(json!({"metadata": {"name": "x"}, "spec": spec, "status": status})).unwrap();
-    assert_eq!(*facts.ranks, [("2001:db8::1".parse().unwrap(), 2)]);
+    assert_eq!(*facts.service.ranks, [("2001:db8::1".parse().unwrap(), 2)]);
 }
 
 #[test]
@@ -210,7 +211,7 @@ fn a_speaker_without_a_status_has_no_record() {
 }
 
 fn read_service(object: Value) -> Option<ServiceFacts> {
-    service(&serde_json::from_value(object).unwrap(), &["tier".to_owned()])
+    service(ServiceName::new("default", "x"), &serde_json::from_value(object).unwrap(), &["tier".to_owned()])
 }
 
 fn slice_of(endpoints: Value) -> SliceObject {
@@ -232,7 +233,7 @@ fn the_annotation_and_ciliums_labels_make_endpoints_optional() {
         (json!({}), false),
     ];
     for (metadata, expected) in cases {
-        assert_eq!(read_holder(metadata.clone(), json!([])).always_announce, expected, "{metadata}");
+        assert_eq!(read_holder(metadata.clone(), json!([])).service.always_announce, expected, "{metadata}");
     }
 }
 
@@ -280,7 +281,7 @@ fn service_whose_meaning_no_rule_can_keep_has_no_ports_to_translate() {
         (spec["type"], spec["ports"]) = (json!("LoadBalancer"), json!([{"port": 53, "protocol": "UDP"}]));
         let status = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}});
         let object = serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).unwrap();
-        super::service(&object, &[]).unwrap().named_ports.len()
+        super::service(ServiceName::new("default", "x"), &object, &[]).unwrap().named_ports.len()
     };
     let annotated = |value| ports(json!({"annotations": {"lbstack.dev/fast-failover": value}}), json!({}));
     assert_eq!([" True", "false", "off"].map(annotated), [1, 0, 0]);

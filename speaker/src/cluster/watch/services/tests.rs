@@ -1,4 +1,4 @@
-use speaker_core::view::{EndpointConditions, Labels, TrafficPolicy};
+use speaker_core::view::EndpointConditions;
 
 use super::*;
 
@@ -168,25 +168,8 @@ fn name(name: &str) -> ServiceName {
 }
 
 fn facts(address: &str) -> Option<ServiceFacts> {
-    Some(ServiceFacts {
-        labels: Labels::default(),
-        addresses: [address.parse().unwrap()].into(),
-        traffic_policy: TrafficPolicy::Cluster,
-        class: None,
-        held_since: 0,
-        ranks: Box::default(),
-        in_use: false,
-        tentative: Box::default(),
-        accepted_selection: None,
-        always_announce: false,
-        has_source_ranges: false,
-        skips_relay: false,
-        ports: [].into(),
-        named_ports: Default::default(),
-        probing: Default::default(),
-        health_check_port: None,
-        in_service: true,
-    })
+    let service = crate::testing::service("x", address);
+    Some(ServiceFacts { service, class: None, named_ports: Default::default(), in_service: true })
 }
 
 impl From<Endpoints> for Slice {
