@@ -2,8 +2,6 @@
 //!
 //! Statuses, events, metrics and the command line take each reason's string, severity and fix from here.
 
-use std::fmt;
-
 /// How a reason affects the stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -18,19 +16,13 @@ pub enum Severity {
 
 macro_rules! reasons {
     ($($variant:ident = $text:literal, $severity:ident, $meaning:literal $(, $fix:literal)?;)+) => {
-        /// A reason of `lbstack.dev/Announced`, of a withheld address, or of a warning.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-        #[non_exhaustive]
-        pub enum AnnouncementReason { $(#[doc = $meaning] $variant,)+ }
+        crate::string_enum! {
+            /// A reason of `lbstack.dev/Announced`, of a withheld address, or of a warning.
+            #[non_exhaustive]
+            AnnouncementReason { $(#[doc = $meaning] $variant = $text,)+ }
+        }
 
         impl AnnouncementReason {
-            /// Every variant.
-            pub const ALL: &'static [Self] = &[$(Self::$variant,)+];
-
-            /// The string that appears in the API.
-            #[must_use]
-            pub const fn as_str(self) -> &'static str { match self { $(Self::$variant => $text,)+ } }
-
             /// How it affects the stack.
             #[must_use]
             pub const fn severity(self) -> Severity { match self { $(Self::$variant => Severity::$severity,)+ } }
@@ -244,12 +236,6 @@ impl AnnouncementReason {
                 | Self::Tentative
         )
     }
-
-    /// The reason with this public string; `None` for one that only a newer release knows.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|reason| reason.as_str() == text)
-    }
 }
 
 impl Severity {
@@ -257,12 +243,6 @@ impl Severity {
     #[must_use]
     pub fn of(reason: &str) -> Self {
         AnnouncementReason::parse(reason).map_or(Self::Error, AnnouncementReason::severity)
-    }
-}
-
-impl fmt::Display for AnnouncementReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
     }
 }
 

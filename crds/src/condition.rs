@@ -21,6 +21,9 @@ macro_rules! string_enum {
             /// The string that appears in the API.
             #[must_use]
             pub const fn as_str(self) -> &'static str { match self { $($name::$variant => $text,)+ } }
+            /// The variant with this public string; `None` for one that only a newer release knows.
+            #[must_use]
+            pub fn parse(text: &str) -> Option<Self> { Self::ALL.iter().copied().find(|it| it.as_str() == text) }
         }
         impl std::fmt::Display for $name {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result { f.write_str(self.as_str()) }

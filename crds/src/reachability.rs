@@ -66,12 +66,6 @@ reasons! {
 }
 
 impl ReachableReason {
-    /// The reason with this public string; `None` for one that only a newer release knows.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|reason| reason.as_str() == text)
-    }
-
     /// Whether the condition is False.
     #[must_use]
     pub fn is_failure(self) -> bool {
@@ -91,12 +85,6 @@ crate::string_enum! {
 }
 
 impl FirewallSuspect {
-    /// The suspect with this public string.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|suspect| suspect.as_str() == text)
-    }
-
     /// What the user can do.
     #[must_use]
     pub const fn fix(self) -> &'static str {

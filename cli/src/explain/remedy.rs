@@ -60,7 +60,7 @@ impl Holders {
 /// `reason` and `message` are those of one of the Service's conditions.
 pub(super) fn find(service: &ServiceView, reason: &str, message: &str, holders: &Holders) -> Remedy {
     let message = for_people(message).to_owned();
-    let waiting = WaitingReason::ALL.iter().find(|known| known.as_str() == reason);
+    let waiting = WaitingReason::parse(reason);
     let fix = match waiting {
         Some(WaitingReason::NoFreeAddress | WaitingReason::PoolExhausted) => {
             let holders = Some(holders.of_pools_in(&message)).filter(|names| !names.is_empty());

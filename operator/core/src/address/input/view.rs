@@ -229,7 +229,7 @@ impl PortView {
 }
 
 fn port(view: &PortView) -> ServicePort {
-    let protocol = Protocol::ALL.iter().copied().find(|it| view.protocol.as_deref() == Some(it.as_str()));
+    let protocol = view.protocol.as_deref().and_then(Protocol::parse);
     ServicePort { protocol: protocol.unwrap_or_default(), number: view.port }
 }
 
