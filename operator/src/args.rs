@@ -2,6 +2,7 @@
 //! that apply without a stack. All other settings belong in the stack.
 
 use crate::leader::{LEASE_SECONDS, LeaseTimes};
+use operator_core::operator::Setup;
 use runtime::telemetry::LogArgs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -27,7 +28,7 @@ pub struct Args {
     pub load_balancer_class: String,
     /// How long the objects of a deleted stack are kept at least, even with onDeletion: Clear. A stack that is created in
     /// that time, under any name, adopts them.
-    #[arg(long, env = "LBSTACK_ADOPTION_SECONDS", default_value_t = 30, value_name = "SECONDS")]
+    #[arg(long, env = "LBSTACK_ADOPTION_SECONDS", default_value_t = Setup::ADOPTION_SECONDS, value_name = "SECONDS")]
     pub adoption_seconds: u32,
     /// Duration of the leader's Lease, from 10 to 60. The leader renews it five times in that time. A longer Lease
     /// causes fewer writes, and delays the replacement of a dead leader.

@@ -6,13 +6,13 @@
 use crate::leader::Fence;
 use api_client::error::chain;
 use k8s_openapi::api::core::v1::ObjectReference;
-use kube::Resource;
 use kube::runtime::events::{Event, EventType, Recorder as KubeRecorder, Reporter};
+use operator_core::operator as core;
 use prometheus_client::metrics::counter::Counter;
 use std::collections::BTreeMap;
 use tokio::sync::{mpsc, oneshot};
 
-/// The capacity of the queue. When it is full, new events are dropped, so bulk producers check [`Recorder::has_room`].
+/// The capacity of the queue. When it is full, new events are dropped, so bulk producers check [`Recorder::room`].
 const QUEUE: usize = 2_048;
 /// The part of the queue that bulk producers leave free for others.
 const RESERVED: usize = 256;
@@ -45,25 +45,19 @@ impl Recorder {
         Self { queue, dropped }
     }
 
-    /// Queues an event. `action` is one CamelCase word for what was attempted. `message` is shortened to 1 kB.
-    pub(crate) fn publish(
-        &self,
-        object: ObjectReference,
-        type_: EventType,
-        (reason, action): (&str, &str),
-        message: impl Into<String>,
-    ) {
-        let note = crds::quote::message(&message.into(), 1_024);
-        let event =
-            Event { type_, reason: reason.to_owned(), note: Some(note), action: action.to_owned(), secondary: None };
+    /// Queues an event. Its message is shortened to 1 kB.
+    pub(crate) fn publish(&self, core::Event { subject: object, type_, reason, action, message }: core::Event) {
+        let type_ = if type_ == core::EventType::Warning { EventType::Warning } else { EventType::Normal };
+        let note = Some(crds::quote::message(&message, 1_024));
+        let event = Event { type_, reason, note, action: action.to_owned(), secondary: None };
         if self.queue.try_send(Entry::Publish(Box::new((event, object)))).is_err() {
             self.dropped.inc();
         }
     }
 
-    /// Whether a bulk producer may queue another event.
-    pub(crate) fn has_room(&self) -> bool {
-        self.queue.capacity() > RESERVED
+    /// How many more events a bulk producer may queue.
+    pub(crate) fn room(&self) -> usize {
+        self.queue.capacity().saturating_sub(RESERVED)
     }
 
     /// Waits until every event queued so far is written or dropped.
@@ -73,22 +67,6 @@ impl Recorder {
             // An error means that the task has ended, so there is nothing to wait for.
             let _ = flushed.await;
         }
-    }
-}
-
-/// The subject of an event.
-pub(crate) fn reference<K: Resource<DynamicType = ()>>(
-    namespace: &str,
-    name: &str,
-    uid: Option<&str>,
-) -> ObjectReference {
-    ObjectReference {
-        api_version: Some(K::api_version(&()).into_owned()),
-        kind: Some(K::kind(&()).into_owned()),
-        namespace: Some(namespace.to_owned()),
-        name: Some(name.to_owned()),
-        uid: uid.map(str::to_owned),
-        ..ObjectReference::default()
     }
 }
 

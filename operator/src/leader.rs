@@ -13,7 +13,6 @@
 
 use crate::leader::election::{Election, Step};
 use crate::log_limit::LogLimit;
-use crate::version::is_newer;
 use anyhow::{Context as _, bail, ensure};
 use api_client::error::chain;
 use crds::names::object::OPERATOR_LEASE;
@@ -21,6 +20,7 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 use kube::Api;
 use kube::api::PostParams;
+use operator_core::operator::is_newer;
 use runtime::hedge::hedged;
 use std::pin::pin;
 use std::time::Duration;

@@ -1,32 +1,27 @@
 //! The operator's IO layer. It talks to Kubernetes and leaves all decisions to `operator-core`.
 //!
-//! `leader` holds the Lease. The leader runs three controllers, each the only writer of its objects: `stack` reconciles
-//! the LoadBalancerStack, `service` allocates addresses to Services, and `speakers` keeps one `Speaker` per Node.
-//! `replica` starts them again for each term as leader. `dead_pods` runs on every replica.
+//! `leader` holds the Lease, and `replica` starts a new `event_loop` for each term as leader. That loop runs the core's
+//! `Operator` between `watch` on one side, and `requests`, `statuses`, `events` and `metrics` on the other. `dead_pods`
+//! runs on every replica.
 
 mod args;
 mod connect;
 mod context;
 mod dead_pods;
+mod event_loop;
 mod events;
-mod history;
 mod leader;
 mod log_limit;
 pub mod metrics;
-mod owner;
-mod paths;
 mod preconditions;
 mod replica;
-mod service;
+mod requests;
 mod shutdown;
-mod speakers;
 mod spread;
-mod stack;
+mod statuses;
 #[cfg(test)]
 mod stub;
 pub mod upgrade_crd;
-mod version;
-mod wake;
 mod watch;
 
 pub use args::Args;

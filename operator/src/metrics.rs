@@ -5,6 +5,7 @@ mod problems;
 mod service;
 mod stack;
 
+use operator_core::operator::Measurement;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
@@ -41,6 +42,34 @@ impl Metrics {
         self.stack.reset_gauges();
         self.problems.reset_gauges();
         self.services.reset_gauges();
+    }
+}
+
+/// Updates the metrics that follow from a measurement of the core.
+pub(crate) fn record(Metrics { stack, services, problems, events_dropped, .. }: &Metrics, measurement: Measurement) {
+    match measurement {
+        Measurement::Configuration(number) => {
+            stack.config_loaded.set(number.is_some().into());
+            stack.config_number.set(i64::try_from(number.unwrap_or(0)).unwrap_or(i64::MAX));
+        }
+        Measurement::Stale(is_stale) => _ = stack.config_stale.set(is_stale.into()),
+        Measurement::Reconcile(duration) => {
+            stack.reconciles.inc();
+            stack.reconcile_seconds.observe(duration.as_secs_f64());
+        }
+        Measurement::ReconcileError => _ = stack.reconcile_errors.inc(),
+        Measurement::Stack(conditions, warnings, subjects) => {
+            stack.set_conditions(&conditions);
+            stack.set_warnings(&warnings);
+            problems.of_stack.send_replace(subjects);
+        }
+        Measurement::Problems(subjects) => _ = problems.of_speakers_and_services.send_replace(subjects),
+        Measurement::Pools(holdings) => services.pools(&holdings),
+        Measurement::Waiting(counts) => services.waiting(counts),
+        Measurement::Reachable(counts) => services.reachability(&counts),
+        Measurement::Allocation(duration) => services.latency.observe(duration.as_secs_f64()),
+        Measurement::Refusal(reason) => services.refused(&reason),
+        Measurement::EventDropped => _ = events_dropped.inc(),
     }
 }
 

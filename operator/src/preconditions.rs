@@ -12,15 +12,13 @@ use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::version::Info;
 use kube::Api;
+use operator_core::stack::children::custom_resources::APPLY_STACK_CRD;
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// Oldest Kubernetes that accepts our CRDs: 1.30 lacks CEL's address functions, and 1.31 finds a rule too costly.
 const OLDEST_KUBERNETES: (u32, u32) = (1, 32);
 const POLL_PERIOD: Duration = Duration::from_secs(1);
-
-/// The fix for a missing stack CRD.
-pub(crate) const APPLY_STACK_CRD: &str = "with helm template, add --include-crds; in a checkout, run kubectl apply --server-side -f kustomize/base/loadbalancerstacks.lbstack.dev.yaml";
 
 /// Fails if Kubernetes is too old for our CRDs and policies, or if the namespace does not exist.
 pub(crate) async fn check(client: &kube::Client, namespace: &str) -> anyhow::Result<()> {

@@ -3,16 +3,16 @@
 //! Each term has its own identity, fence and controllers, as a new process would. A task that outlives its term can
 //! therefore never write, and the next term waits until the former Lease has expired.
 
-use crate::context::{Context, FastFailover, Links};
+use crate::context::{Context, FastFailover};
 use crate::events::Recorder;
 use crate::leader::{Fence, Leader};
 use crate::watch::Stores;
-use crate::{connect, dead_pods, history, paths, preconditions, service, shutdown, speakers, spread, stack};
+use crate::{connect, dead_pods, event_loop, preconditions, shutdown, spread};
 use anyhow::anyhow;
 use api_client::error::chain;
 use k8s_openapi::jiff::Timestamp;
+use operator_core::operator::Setup;
 use runtime::health::Part;
-use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -104,14 +104,16 @@ impl Replica {
 
     fn spawn_controllers(&self, context: &Context, previous_renewal: Option<Timestamp>) -> JoinSet<anyhow::Result<()>> {
         self.stores.relist();
-        let links = Arc::new(Links { fast_failover: self.fast_failover.clone(), ..Links::default() });
+        let setup = Setup {
+            namespace: context.namespace.clone(),
+            pod_name: context.pod_name.clone(),
+            load_balancer_class: context.load_balancer_class.clone(),
+            adoption: context.adoption,
+            unwatched_since: previous_renewal,
+            jitter: rand::random(),
+        };
         let mut controllers = JoinSet::new();
-        controllers.spawn(stack::run(context.clone(), links.clone(), self.stores.clone()));
-        controllers.spawn(paths::run(context.clone(), links.clone(), self.stores.clone()));
-        controllers.spawn(history::run(context.clone(), links.clone(), previous_renewal));
-        controllers.spawn(service::run(context.clone(), links, self.stores.clone()));
-        controllers.spawn(speakers::run(context.clone(), self.stores.clone()));
-        controllers.spawn(speakers::not_ready::run(context.clone(), self.stores.clone()));
+        controllers.spawn(event_loop::run(context.clone(), setup, self.stores.clone(), self.fast_failover.clone()));
         controllers.spawn(spread::run(context.clone(), self.stores.clone()));
         controllers
     }

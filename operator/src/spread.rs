@@ -16,7 +16,6 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use crate::context::Context;
-use crate::wake::Wake;
 use crate::watch::Stores;
 
 /// The wait after a change of the Nodes, in which the scheduler sees that change too.
@@ -27,20 +26,20 @@ const RETRY: Duration = Duration::from_secs(60);
 /// Runs until shutdown. API errors are retried.
 pub(crate) async fn run(context: Context, stores: Stores) -> anyhow::Result<()> {
     let mut snapshots = stores.nodes.snapshots();
-    let (mut nodes, mut spread, mut wake) = (ByName::new(), Spread::default(), Wake::default());
+    let (mut nodes, mut spread, mut due) = (ByName::new(), Spread::default(), None);
     loop {
         tokio::select! {
             () = context.shutdown.cancelled() => return Ok(()),
             Some(latest) = snapshots.next() => {
                 nodes = latest;
-                wake.at(Instant::now() + DEBOUNCE);
+                due = due.into_iter().chain([Instant::now() + DEBOUNCE]).min();
             }
-            () = sleep_until(wake.0) => {
+            () = sleep_until(due) => {
                 let pause = reconcile(&context, &mut spread, &nodes).await.unwrap_or_else(|error| {
                     tracing::warn!(error = chain(error.as_ref()), "cannot spread the operator's replicas; retrying");
                     Some(RETRY)
                 });
-                wake = Wake(pause.map(|pause| Instant::now() + pause));
+                due = pause.map(|pause| Instant::now() + pause);
             }
         }
     }

@@ -5,7 +5,9 @@ use crate::context::Context;
 use crate::events::Recorder;
 use crate::leader::Fence;
 use crate::metrics::Metrics;
+use k8s_openapi::api::core::v1::ObjectReference;
 use kube::client::Body;
+use operator_core::operator::{Event, EventType};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -38,6 +40,11 @@ pub(crate) fn context(client: kube::Client, fence: Fence) -> Context {
         metrics,
         shutdown: CancellationToken::new(),
     }
+}
+
+/// The event of an allocation.
+pub(crate) fn allocation_event(subject: ObjectReference, message: String) -> Event {
+    Event { subject, type_: EventType::Normal, reason: "IPAllocated".to_owned(), action: "Allocate", message }
 }
 
 /// Creates a client whose requests (method, path, body) go to `answer`.

@@ -2,12 +2,15 @@
 //!
 //! Lists are consistent reads, so a new leader sees everything that its predecessor wrote.
 
+mod inputs;
 mod slim;
 mod store;
 
 pub(crate) use api_client::watch::config;
-pub(crate) use slim::{Slim, reduce_managed_fields};
-pub(crate) use store::{Changes, Stores};
+pub(crate) use inputs::Watches;
+pub(crate) use slim::Slim;
+pub(crate) use store::Stores;
+use store::values;
 
 use api_client::error::chain;
 use futures::{Stream, StreamExt as _};

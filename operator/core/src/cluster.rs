@@ -25,6 +25,17 @@ pub(crate) const MIN_SPEAKERS_FOR_MAJORITY: usize = 3;
 /// The objects of one kind, by name. A Speaker has the name of its Node.
 pub type ByName<T> = BTreeMap<String, Arc<T>>;
 
+/// The objects that have changed, by name. A deleted object is `None`.
+pub type Changes<T> = Vec<(String, Option<Arc<T>>)>;
+
+/// The differences between two snapshots, in which an unchanged object keeps its `Arc`.
+#[must_use]
+pub fn changes<T>(previous: &ByName<T>, current: &ByName<T>) -> Changes<T> {
+    let deleted = previous.keys().filter(|name| !current.contains_key(*name)).map(|name| (name.clone(), None));
+    let applied = current.iter().filter(|(name, new)| previous.get(*name).is_none_or(|old| !Arc::ptr_eq(old, new)));
+    deleted.chain(applied.map(|(name, new)| (name.clone(), Some(new.clone())))).collect()
+}
+
 /// The relevant fields of a Node. A kubelet's heartbeat changes none of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Node {
@@ -131,8 +142,6 @@ pub struct SpeakerSummary {
     pub addresses: Vec<IpAddr>,
     /// The speaker cannot reach all other speakers.
     pub is_partly_connected: bool,
-    /// The speaker is of release 0.8.0, which does not publish its node's boot.
-    pub is_previous_release: bool,
 }
 
 impl SpeakerSummary {
@@ -153,7 +162,6 @@ impl SpeakerSummary {
             interfaces: status.member.as_ref().map(|member| member.interfaces.clone()),
             addresses: bound.filter_map(|it| it.address.parse().ok()).collect(),
             is_partly_connected: crds::condition::get(&status.conditions, ConditionType::MembershipPartial).is_some(),
-            is_previous_release: status.member.as_ref().is_some_and(|member| member.boot.is_none()),
         }
     }
 }

@@ -8,10 +8,11 @@
 //! 4. [`stack`] turns a stack and the holdings into the next configuration, child objects and a status.
 //! 5. [`dead_pods`] decides which pods of a dead node leave their Services early, and [`paths`] which nodes give up
 //!    their addresses because they do not forward.
-//! 6. [`simulation`] runs [`stack`] and [`address`] without a cluster.
-//! 7. [`problems`] decides which states need attention, for the metrics and for `lbstack status`.
-//! 8. [`forecast`] predicts what the drain or death of a node would cost a Service.
-//! 9. [`history`] records outages, moves, deaths and commits.
+//! 6. [`problems`] decides which states need attention, for the metrics and for `lbstack status`.
+//! 7. [`forecast`] predicts what the drain or death of a node would cost a Service.
+//! 8. [`history`] records outages, moves, deaths and commits.
+//! 9. [`operator`] joins these decisions into the [`Operator`], which turns watch events into requests.
+//! 10. [`memory`] is an API server for it, and [`simulation`] applies commits to it for `lbstack plan`.
 
 pub mod address;
 pub mod cluster;
@@ -20,6 +21,8 @@ pub mod digest;
 pub mod forecast;
 pub mod history;
 pub mod json;
+pub mod memory;
+pub mod operator;
 pub mod paths;
 pub mod problems;
 pub mod reach;
@@ -28,3 +31,6 @@ pub mod stack;
 #[cfg(test)]
 mod testing;
 mod text;
+pub mod time;
+
+pub use operator::Operator;

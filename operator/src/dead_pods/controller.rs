@@ -7,9 +7,9 @@ use crate::watch::Stores;
 use futures::future::{BoxFuture, join_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use k8s_openapi::api::core::v1::{self as core, ObjectReference};
-use kube::runtime::events::EventType;
+use k8s_openapi::api::core::v1::{self as core};
 use operator_core::dead_pods::{self, Checks, Cluster, Marker, Output, Pod, PodRef, REASON};
+use operator_core::operator::{Event, EventType, Target};
 use runtime::deadline::sleep_until;
 use tokio::time::Instant;
 
@@ -135,7 +135,7 @@ async fn mark(context: &Context, pod: Pod) -> Result<Pod, api::Error> {
     api::mark(&context.client, &pod).await?;
     tracing::info!(pod = %pod.id, node = pod.node, "marked a pod of a dead node as not ready");
     context.metrics.dead_pods.marked.inc();
-    context.recorder.publish(reference(&pod), EventType::Warning, (REASON, "MarkNotReady"), api::message(&pod));
+    context.recorder.publish(warning(&pod, REASON, api::message(&pod)));
     Ok(pod)
 }
 
@@ -144,7 +144,7 @@ fn report_false_alarm(context: &Context, pod: &Pod) {
     context.metrics.dead_pods.false_alarms.inc();
     let message =
         format!("node {} was alive, and its kubelet has restored Ready; lbstack pauses marking there", pod.node);
-    context.recorder.publish(reference(pod), EventType::Warning, ("FalseAlarm", "MarkNotReady"), message);
+    context.recorder.publish(warning(pod, "FalseAlarm", message));
 }
 
 /// The results of the requests that succeeded, and whether another attempt is needed.
@@ -160,6 +160,7 @@ fn successes<T>(context: &Context, results: Vec<Result<T, api::Error>>) -> (Vec<
     (results.into_iter().flatten().collect(), must_retry)
 }
 
-fn reference(pod: &Pod) -> ObjectReference {
-    crate::events::reference::<core::Pod>(&pod.id.namespace, &pod.id.name, Some(&pod.uid))
+fn warning(pod: &Pod, reason: &str, message: String) -> Event {
+    let subject = Target::typed::<core::Pod>(&pod.id.namespace, &pod.id.name).reference(Some(&pod.uid));
+    Event { subject, type_: EventType::Warning, reason: reason.to_owned(), action: "MarkNotReady", message }
 }

@@ -23,7 +23,7 @@ fn publish_address(recorder: &Recorder, service: usize, address: &str) {
         name: Some(format!("shop-{service}")),
         ..ObjectReference::default()
     };
-    recorder.publish(object, EventType::Normal, ("IPAllocated", "Allocate"), format!("{address} from pool a"));
+    recorder.publish(stub::allocation_event(object, format!("{address} from pool a")));
 }
 
 #[tokio::test]

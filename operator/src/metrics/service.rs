@@ -72,20 +72,16 @@ impl Metrics {
     }
 
     /// Sets the number of waiting Services for each reason.
-    pub(crate) fn waiting(&self, reasons: impl Iterator<Item = &'static str>) {
-        // Counting first avoids a label lookup for each of thousands of Services.
-        let mut counts: BTreeMap<&str, i64> = BTreeMap::new();
-        reasons.for_each(|reason| *counts.entry(reason).or_default() += 1);
+    pub(crate) fn waiting(&self, counts: BTreeMap<&str, i64>) {
         self.waiting.clear();
         for (reason, count) in counts {
             self.waiting.get_or_create(&[("reason", reason.to_owned())]).set(count);
         }
     }
 
-    pub(crate) fn reachability(&self, reasons: impl Iterator<Item = ReachableReason>) {
-        let mut counts = BTreeMap::from_iter(ReachableReason::ALL.iter().map(|reason| (*reason, 0)));
-        reasons.for_each(|reason| *counts.entry(reason).or_default() += 1);
-        for (reason, count) in counts {
+    pub(crate) fn reachability(&self, counts: &BTreeMap<ReachableReason, i64>) {
+        for reason in ReachableReason::ALL {
+            let count = counts.get(reason).copied().unwrap_or(0);
             self.reachability.get_or_create(&[("status", reason.status()), ("reason", reason.as_str())]).set(count);
         }
     }
@@ -100,6 +96,3 @@ impl Metrics {
         }
     }
 }
-
-#[cfg(test)]
-mod testing;

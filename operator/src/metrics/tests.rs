@@ -14,9 +14,9 @@ fn generated_docs_list_every_metric() {
     let metrics = Metrics::register(process.registry());
     let pools = [("production".to_owned(), PoolCounters::default())].into();
     metrics.services.pools(&Holdings { pools, ..Holdings::default() });
-    metrics.services.waiting(["NoFreeAddress"].into_iter());
+    metrics.services.waiting([("NoFreeAddress", 1)].into());
     metrics.services.refused("NoFreeAddress");
-    metrics.services.reachability(std::iter::empty());
+    metrics.services.reachability(&[].into());
     metrics.stack.set_warnings(&[]);
     metrics.stack.set_conditions(&[condition(ConditionType::Ready, true, "Succeeded", "")]);
     metrics.dead_pods.count_skip(Skip::KubeletAnswers);

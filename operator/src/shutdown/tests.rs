@@ -1,6 +1,5 @@
 use super::*;
 use crate::leader::Fence;
-use kube::runtime::events::EventType;
 
 use crate::stub;
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -93,12 +92,7 @@ async fn events_emitted_during_shutdown_are_written() {
     controllers.spawn(async move {
         last.shutdown.cancelled().await;
         for _ in 0..20 {
-            last.recorder.publish(
-                ObjectReference::default(),
-                EventType::Normal,
-                ("IPAllocated", "Allocate"),
-                "192.0.2.7",
-            );
+            last.recorder.publish(stub::allocation_event(ObjectReference::default(), "192.0.2.7".to_owned()));
         }
         Ok(())
     });

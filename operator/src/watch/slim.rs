@@ -4,15 +4,13 @@
 //! than the JSON parser allows. The client library would then refuse every list that contains the object. Nothing here
 //! needs either, so both are dropped while the object is read.
 
-use crds::LoadBalancerStack;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 use kube::api::DynamicObject;
 use operator_core::json::Shallow;
-use operator_core::stack::status::leftovers;
+use operator_core::operator::reduce_managed_fields;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
 use std::borrow::Cow;
 
 /// A [`Shallow`] object after [`reduce_managed_fields`].
@@ -25,17 +23,6 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Slim<K> {
         let Shallow(mut object) = Shallow::deserialize(deserializer)?;
         reduce_managed_fields(&mut object);
         serde_json::from_value(object).map(Self).map_err(D::Error::custom)
-    }
-}
-
-/// Drops `managedFields`, except for the readable managers of a stack's `spec`, which [`leftovers`] compares.
-pub(crate) fn reduce_managed_fields(object: &mut Value) {
-    let is_stack = object["kind"] == *LoadBalancerStack::kind(&());
-    let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else { return };
-    if is_stack && let Some(Value::Array(managers)) = metadata.get_mut("managedFields") {
-        managers.retain(|manager| leftovers::manages_spec(manager) && ManagedFieldsEntry::deserialize(manager).is_ok());
-    } else {
-        metadata.remove("managedFields");
     }
 }
 

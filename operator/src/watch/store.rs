@@ -77,33 +77,22 @@ pub(crate) struct Store<T> {
     restart: Arc<Notify>,
 }
 
-/// The objects that have changed, by name. A deleted object is `None`.
-pub(crate) type Changes<T> = Vec<(String, Option<Arc<T>>)>;
+/// The present value once there is one, and then the latest value after each change.
+pub(super) fn values<T: Clone + Send + Sync + 'static>(sender: &watch::Sender<Option<T>>) -> BoxStream<'static, T> {
+    let mut receiver = sender.subscribe();
+    receiver.mark_changed();
+    let states = stream::unfold(receiver, |mut receiver| async move {
+        receiver.changed().await.ok()?;
+        let state = receiver.borrow_and_update().clone();
+        Some((state, receiver))
+    });
+    states.filter_map(future::ready).boxed()
+}
 
 impl<T: PartialEq + Send + Sync + 'static> Store<T> {
-    /// All objects, once they are listed and after each change.
+    /// All objects, once they are listed and after each change. An unchanged object keeps its `Arc`.
     pub(crate) fn snapshots(&self) -> BoxStream<'static, ByName<T>> {
-        let mut objects = self.objects.subscribe();
-        objects.mark_changed();
-        let states = stream::unfold(objects, |mut objects| async move {
-            objects.changed().await.ok()?;
-            let state = objects.borrow_and_update().clone();
-            Some((state, objects))
-        });
-        states.filter_map(future::ready).boxed()
-    }
-
-    /// The differences between successive [snapshots](Self::snapshots). The first item has all objects.
-    pub(crate) fn changes(&self) -> BoxStream<'static, Changes<T>> {
-        let mut seen = ByName::<T>::new();
-        let compare = move |current| {
-            let previous = std::mem::replace(&mut seen, current);
-            let deleted = previous.keys().filter(|name| !seen.contains_key(*name)).map(|name| (name.clone(), None));
-            let applied =
-                seen.iter().filter(|(name, new)| previous.get(*name).is_none_or(|old| !Arc::ptr_eq(old, new)));
-            deleted.chain(applied.map(|(name, new)| (name.clone(), Some(new.clone())))).collect()
-        };
-        self.snapshots().map(compare).boxed()
+        values(&self.objects)
     }
 
     fn relist(&self) {

@@ -7,7 +7,6 @@ pub mod approval;
 pub mod guard;
 pub mod metallb;
 pub mod missing;
-pub mod preemption;
 mod profile;
 
 use self::accept::{AcceptInput, Accepted, DirectResult, StackPart, accept, largest_field};
@@ -74,6 +73,8 @@ pub struct Evaluation {
     pub passwords: Passwords,
     /// The results of MetalLB's objects.
     pub metallb: metallb::Outcome,
+    /// The guard's objection to the change, even if the stack approves it.
+    pub hold: Option<guard::Hold>,
 }
 
 impl Evaluation {
@@ -176,7 +177,7 @@ fn evaluate_once(
     };
     let content = is_wanted.then_some(accepted.content);
     let Accepted { direct, passwords, .. } = accepted;
-    let mut evaluation = Evaluation { spec, content, errors, warnings, direct, passwords, metallb };
+    let mut evaluation = Evaluation { spec, content, errors, warnings, direct, passwords, metallb, hold: None };
     evaluation.hold_if_too_large(presence.stack(), active.map(|active| &active.content));
     evaluation
 }

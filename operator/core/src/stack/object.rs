@@ -178,6 +178,14 @@ pub struct Owner {
     pub uid: String,
 }
 
+impl Owner {
+    /// The `ownerReferences` of an object that it owns.
+    pub(crate) fn references(&self) -> Value {
+        let kind = Kind::CustomResourceDefinition;
+        json!([{"apiVersion": kind.api_version(), "kind": kind.as_str(), "name": self.name, "uid": self.uid}])
+    }
+}
+
 impl Ownership {
     /// Builds a child with these top-level fields, such as `spec` or `data`.
     #[must_use]
@@ -185,12 +193,7 @@ impl Ownership {
         let mut metadata = json!({
             "name": name,
             "labels": {label::MANAGED_BY: label::MANAGED_BY_OPERATOR},
-            "ownerReferences": [{
-                "apiVersion": Kind::CustomResourceDefinition.api_version(),
-                "kind": Kind::CustomResourceDefinition.as_str(),
-                "name": self.owner.name,
-                "uid": self.owner.uid,
-            }],
+            "ownerReferences": self.owner.references(),
         });
         if kind.is_namespaced() {
             metadata["namespace"] = json!(self.namespace);

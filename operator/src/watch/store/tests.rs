@@ -1,6 +1,7 @@
 use super::*;
 use crate::stub;
 use futures::FutureExt as _;
+use operator_core::cluster::{Changes, changes};
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -22,6 +23,12 @@ fn node(name: &str, uid: &str) -> Slim {
     serde_json::from_value(json!({"metadata": {"name": name, "uid": uid}})).unwrap()
 }
 
+/// The differences between successive snapshots, as the operator finds them.
+fn changes_of(store: &Store<Node>) -> BoxStream<'static, Changes<Node>> {
+    let mut seen = ByName::new();
+    store.snapshots().map(move |current| changes(&std::mem::replace(&mut seen, current), &seen)).boxed()
+}
+
 /// Describes the changes that are ready now: the UID of each changed Node, and `-name` for a deleted one.
 fn next(changes: &mut BoxStream<'static, Changes<Node>>) -> Option<String> {
     let describe = |(name, node): (String, Option<Arc<Node>>)| node.map_or(format!("-{name}"), |node| node.uid.clone());
@@ -31,12 +38,12 @@ fn next(changes: &mut BoxStream<'static, Changes<Node>>) -> Option<String> {
 #[test]
 fn subscriber_sees_no_object_before_the_list_is_complete() {
     let mut source = Scripted::default();
-    let mut changes = source.store.changes();
+    let mut changes = changes_of(&source.store);
     source.send([Event::Init, Event::InitApply(node("a", "a1"))]);
     assert_eq!(next(&mut changes), None);
     source.send([Event::InitDone]);
     assert_eq!(next(&mut changes).unwrap(), "a1");
-    assert_eq!(next(&mut source.store.changes()).unwrap(), "a1", "late subscriber");
+    assert_eq!(next(&mut changes_of(&source.store)).unwrap(), "a1", "late subscriber");
 
     source.send([Event::Init, Event::InitApply(node("c", "c1"))]);
     assert_eq!(next(&mut changes), None, "a relist that fails deletes nothing");
@@ -45,13 +52,13 @@ fn subscriber_sees_no_object_before_the_list_is_complete() {
 
     source.store.relist();
     source.send([Event::Apply(node("b", "b2"))]);
-    assert_eq!(next(&mut source.store.changes()), None, "a new leader waits for its own list");
+    assert_eq!(next(&mut changes_of(&source.store)), None, "a new leader waits for its own list");
 }
 
 #[test]
 fn slow_subscriber_gets_only_the_net_changes() {
     let mut source = Scripted::default();
-    let mut changes = source.store.changes();
+    let mut changes = changes_of(&source.store);
     source.send([Event::Init, Event::InitDone]);
     assert_eq!(next(&mut changes).unwrap(), "");
     source.send([("a", "a1"), ("b", "b1"), ("c", "c1")].map(|(name, uid)| Event::Apply(node(name, uid))));
@@ -63,7 +70,7 @@ fn slow_subscriber_gets_only_the_net_changes() {
 #[test]
 fn node_heartbeat_wakes_no_subscriber() {
     let mut source = Scripted::default();
-    let mut changes = source.store.changes();
+    let mut changes = changes_of(&source.store);
     source.send([Event::Init, Event::InitDone]);
     for (beat, ready, wakes) in [("1", "True", true), ("2", "True", false), ("3", "False", true)] {
         let conditions = [json!({"type": "Ready", "status": ready, "lastHeartbeatTime": beat})];

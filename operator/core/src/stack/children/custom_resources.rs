@@ -12,6 +12,9 @@ use crds::schema;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
+/// The fix for a missing stack CRD.
+pub const APPLY_STACK_CRD: &str = "with helm template, add --include-crds; in a checkout, run kubectl apply --server-side -f kustomize/base/loadbalancerstacks.lbstack.dev.yaml";
+
 /// The name and spec of each CRD except the stack's.
 static OWN: LazyLock<Vec<(String, Value)>> = LazyLock::new(|| {
     let own = schema::all().into_iter().filter(|crd| crd.metadata.name.as_ref() != Some(&schema::stack_crd_name()));

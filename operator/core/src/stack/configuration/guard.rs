@@ -25,7 +25,7 @@ use crds::stack::{OnRemoval, Rollout};
 mod change;
 
 /// A change that the guard holds back unless it is approved.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Hold {
     /// The value of `spec.approved` that lets the change through.
     pub id: String,
@@ -71,7 +71,8 @@ pub fn apply(
     }
 
     let cluster = Surroundings { holdings, nodes: Some([&before, &after]), is_held: stack.is_some_and(is_holding) };
-    let Some(hold) = check(evaluation, active, history, cluster).filter(|hold| !hold.is_approved) else { return };
+    evaluation.hold = check(evaluation, active, history, cluster);
+    let Some(hold) = evaluation.hold.as_ref().filter(|hold| !hold.is_approved) else { return };
     // The rest of the commit may add the missing path, or the approval.
     let error = hold.refusal(stack, evaluation.approved()).between_objects();
     evaluation.hold(Some(active), error);

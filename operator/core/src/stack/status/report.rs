@@ -9,6 +9,7 @@ use crate::stack::key_names::KeyNames;
 use crate::stack::status::degraded;
 use crate::stack::status::kstatus::{Debouncer, KstatusUpdate, Ready, StackState};
 use crate::stack::status::update::{ConditionUpdate, StepOutcome};
+use crate::time::Now;
 use crds::condition::{self, ConditionType, Reason, condition};
 use crds::configuration::{AcceptedPool, Configuration, Content};
 use crds::stack_status::{
@@ -55,8 +56,6 @@ pub struct Report<'a> {
     pub nodes_down: Vec<String>,
     /// Whether the install lacks the privilege for node rules.
     pub lacks_net_admin: bool,
-    /// Whether the stack's CRD has the field `lastReadyGeneration`.
-    pub records_ready_generation: bool,
     /// The active peers.
     pub peers: Vec<PeerStatus>,
     /// The numbers of established and desired sessions, such as `2/2`.
@@ -65,15 +64,6 @@ pub struct Report<'a> {
     pub source: Option<Source>,
     /// The objects that were created for the stack.
     pub inventory: Inventory,
-}
-
-/// The current time.
-#[derive(Clone, Copy, Debug)]
-pub struct Now {
-    /// The monotonic time, for deadlines.
-    pub instant: Instant,
-    /// The wall-clock time, for timestamps in the status.
-    pub wall: Timestamp,
 }
 
 /// Returns the desired status, and when to evaluate again even without a watch event.
@@ -86,7 +76,7 @@ pub fn status(
 ) -> (LoadBalancerStackStatus, Option<Instant>) {
     let kstatus = kstatus(before, report, debounce, now.instant);
     let mut status = before.clone();
-    if report.records_ready_generation && matches!(report.stack_state, StackState::Good(_)) {
+    if matches!(report.stack_state, StackState::Good(_)) {
         status.last_ready_generation = Some(report.generation);
     }
     // While this field lags, kstatus ignores the conditions, and `helm --wait` would not say what it has waited for.

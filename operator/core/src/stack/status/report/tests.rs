@@ -27,7 +27,6 @@ fn report(stack_state: StackState) -> Report<'static> {
         has_obstacle: false,
         is_failing: false,
         keys: KeyNames::default(),
-        records_ready_generation: true,
         warning_summary: String::new(),
         steps: vec![StepOutcome {
             name: StepName::Membership,
