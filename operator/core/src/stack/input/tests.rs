@@ -14,7 +14,7 @@ const NUMBERS: [(&str, &str); 2] = [("myASN", "64500"), ("peerASN", "64501")];
 /// All that goes into a status, an event, a log or the configuration.
 fn outputs(spec: &Value, manifests: &[Value]) -> String {
     let stack = Stack::read(&json!({"metadata": {"name": "main"}, "spec": spec}));
-    let Evaluation { spec: _, content, errors, warnings, direct, passwords, metallb } =
+    let Evaluation { spec: _, content, errors, warnings, direct, passwords, metallb, hold: _ } =
         evaluate(manifests, Settings::default(), StackPresence::Here(&stack), None, None);
     format!("{errors:?} {warnings:?} {direct:?} {metallb:?} {passwords:?} {content:?}")
 }
