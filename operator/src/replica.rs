@@ -111,6 +111,7 @@ impl Replica {
             adoption: context.adoption,
             unwatched_since: previous_renewal,
             jitter: rand::random(),
+            prediction: None,
         };
         let mut controllers = JoinSet::new();
         controllers.spawn(event_loop::run(context.clone(), setup, self.stores.clone(), self.fast_failover.clone()));

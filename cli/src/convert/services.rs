@@ -220,7 +220,7 @@ pub(super) fn check_takeover(load_balancers: &[LoadBalancer], objects: &[Object]
     let namespaces = of_kind(objects, "", "Namespace").into_iter();
     let inputs = Inputs {
         services: holders.iter().map(|(_, facts)| facts.clone()).collect(),
-        nodes: nodes.filter_map(|node| serde_json::from_value(node.document.value.clone()).ok()).collect(),
+        nodes: nodes.map(|node| operator_core::cluster::Node::read(&node.document.value)).collect(),
         namespaces: namespaces.map(|namespace| (namespace.name().to_owned(), namespace.labels())).collect(),
         ..Inputs::default()
     };

@@ -13,14 +13,13 @@ use crds::names::{LOAD_BALANCER_CLASS, annotation, label, object};
 use crds::speaker::{NodeAddressRole, Protocol};
 use ipnet::IpNet;
 use k8s_openapi::jiff::Timestamp;
-use kube::ResourceExt as _;
-use operator_core::address::input::view::NodeView;
+
 use operator_core::address::pool_name;
 use operator_core::address::{Announcements, Family, Ledger, ServiceFacts, ServiceKey, ServicePort};
 use operator_core::reach::{self, Announcers, Reach, SpeakerNodes};
 use operator_core::simulation::{Inputs, Simulation};
 use operator_core::{cluster, json};
-use serde::{Deserialize as _, Serialize};
+use serde::Serialize;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -91,7 +90,7 @@ pub(super) struct Skip {
 impl Plan {
     pub(crate) fn read(cluster: &Cluster, live: &Installation<'_>, options: &Options<'_>) -> anyhow::Result<Self> {
         let nodes = cluster.list("v1", "nodes", None)?;
-        let views = nodes.iter().map(NodeView::deserialize).collect::<Result<Vec<_>, _>>()?;
+        let views = Vec::from_iter(nodes.iter().map(operator_core::cluster::Node::read));
         vantage::ensure_outside(cluster, &views)?;
         if let Leadership::Vacant(message, _) = live.cluster.leadership(&live.namespace) {
             bail!(message);
@@ -240,7 +239,7 @@ fn with_speaker(nodes: &[Value], speakers: &[Speaker], pod: &Value) -> Vec<reach
 fn node_addresses(inputs: &Inputs) -> BTreeMap<IpAddr, String> {
     let mut found = BTreeMap::new();
     for node in &inputs.nodes {
-        found.extend(node.addresses().into_iter().map(|address| (address, node.name_any())));
+        found.extend(node.addresses().map(|address| (address, node.name.clone())));
     }
     for (node, status) in reports(&inputs.speakers) {
         let addresses = status.node_addresses.iter().filter(|it| it.role == NodeAddressRole::Interface);

@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
 use kube::api::{Api, ListParams};
-use operator_core::address::input::view::NodeView;
+use operator_core::cluster::Node;
 
 use super::wire::PORT;
 use crate::cluster::connection::{Cluster, cause};
@@ -32,16 +32,13 @@ pub(super) fn ensure_external(source: IpAddr, internal: &[IpNet]) -> anyhow::Res
 }
 
 /// Fails on a node or in a pod of this cluster.
-pub(super) fn ensure_outside(cluster: &Cluster, nodes: &[NodeView]) -> anyhow::Result<()> {
+pub(super) fn ensure_outside(cluster: &Cluster, nodes: &[Node]) -> anyhow::Result<()> {
     let mut own_address = None;
     for node in nodes {
         for address in node.addresses() {
             let source = source_for(address);
             if source == Some(address) {
-                bail!(
-                    "this machine is node {}, so its connections would not cross the network; {FIX}",
-                    node.name_any()
-                );
+                bail!("this machine is node {}, so its connections would not cross the network; {FIX}", node.name);
             }
             own_address = own_address.or(source);
         }

@@ -115,7 +115,7 @@ pub(super) fn fill(
         plan.conclude(lines, effects);
         // Only a stack can give an approval, and a suspended one changes nothing.
         if new.commit().stack.is_some_and(|stack| !stack.is_suspended) {
-            approval::add(plan, &simulation, [&running, &before, &after], &nodes);
+            approval::add(plan, &simulation, [&before, &after]);
         }
     }
     plan.name_keys(&new.key_names());

@@ -12,7 +12,6 @@ use crds::speaker::MemberInterface;
 use gitops::yaml::field::items;
 use gitops::yaml::{self, Document};
 use k8s_openapi::jiff::Timestamp;
-use operator_core::address::input::view::NodeView;
 use operator_core::address::{Family, FamilyPolicy, ServiceFacts, ServiceKey, StatusFacts};
 use operator_core::cluster;
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
@@ -75,7 +74,7 @@ impl World {
         let unreadable = |document: &Document| format!("{}: cannot read {}", document.place(), document.title());
         let (inputs, value) = (&mut self.inputs, &document.value);
         match (document.kind(), document.name()) {
-            ("Node", _) => self.add_node(value).with_context(|| unreadable(&document))?,
+            ("Node", _) => self.add_node(value),
             ("Speaker", _) => inputs.speakers.push(Speaker::deserialize(value).with_context(|| unreadable(&document))?),
             ("Namespace", name) => _ = inputs.namespaces.insert(name.to_owned(), namespace_labels(value)),
             ("ConfigMap", object::LEDGER) => inputs.ledger = ledger_in(value),
@@ -93,13 +92,12 @@ impl World {
         Ok(())
     }
 
-    fn add_node(&mut self, object: &Value) -> serde_json::Result<()> {
-        self.inputs.nodes.push(NodeView::deserialize(object)?);
+    fn add_node(&mut self, object: &Value) {
         let mut node = cluster::Node::read(object);
         // A Node in a file may have no conditions.
         node.is_ready |= object["status"]["conditions"].is_null();
+        self.inputs.nodes.push(node.clone());
         self.nodes.push((node, None));
-        Ok(())
     }
 
     /// The nodes as they are in the state `before` the change; empty if they are unknown.
@@ -139,7 +137,7 @@ impl World {
         let written = written.into_iter().map(|object| Document::new("the cluster", object)).collect();
         let namespace = live.configuration.is_some().then_some(live.namespace);
         let mut world = Self { written, namespace, ..Self::new(Source::Cluster(cluster.server.clone()), inputs) };
-        cluster.list("v1", "nodes", None)?.iter().try_for_each(|node| world.add_node(node))?;
+        cluster.list("v1", "nodes", None)?.iter().for_each(|node| world.add_node(node));
         Ok(world)
     }
 

@@ -196,7 +196,7 @@ impl Pending {
     }
 }
 
-fn service_target(key: &ServiceKey) -> Target {
+pub(crate) fn service_target(key: &ServiceKey) -> Target {
     Target::new("v1", "Service", key.namespace(), key.name())
 }
 

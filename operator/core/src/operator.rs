@@ -59,6 +59,18 @@ pub struct Setup {
     pub unwatched_since: Option<Timestamp>,
     /// A random number from 0 to 1, so that many clusters do not resync at the same time.
     pub jitter: f64,
+    /// Set if the cluster is only predicted.
+    pub prediction: Option<Prediction>,
+}
+
+/// A predicted cluster has its CRDs, and no speaker will ever report in it. The operator therefore waits for no report,
+/// and assumes that the nodes without one can announce.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Prediction {
+    /// Every change counts as approved.
+    Approved,
+    /// The guard decides as in a real cluster.
+    Guarded,
 }
 
 impl Setup {
@@ -77,6 +89,7 @@ impl Setup {
             adoption: Duration::from_secs(Self::ADOPTION_SECONDS.into()),
             unwatched_since: None,
             jitter: 0.0,
+            prediction: None,
         }
     }
 }
@@ -147,7 +160,7 @@ impl Operator {
     #[must_use]
     pub fn new(setup: Setup, now: Now) -> Self {
         Self {
-            services: service::Controller::new(now),
+            services: service::Controller::new(setup.prediction.is_none(), now),
             ledger: ledger::Controller::new(&setup.namespace, now.instant),
             history: history::Controller::new(&setup, now.instant),
             paths: paths::Controller::new(&setup.namespace, now.instant),
@@ -263,9 +276,32 @@ impl Operator {
         &self.services.allocator
     }
 
-    /// The allocator's latest decision for each Service.
-    pub fn allocations(&self) -> impl Iterator<Item = (&ServiceKey, &Allocation)> {
-        self.services.records.iter().filter_map(|(key, record)| Some((key, record.allocation.as_ref()?)))
+    pub(crate) const fn allocator_mut(&mut self) -> &mut Allocator {
+        &mut self.services.allocator
+    }
+
+    pub(crate) fn service_keys(&self) -> impl Iterator<Item = &ServiceKey> {
+        self.services.records.keys()
+    }
+
+    /// The latest version of a Service.
+    pub(crate) fn service(&self, key: &ServiceKey) -> Option<ObservedService> {
+        Some(self.services.records.get(key)?.service(self.allocator().facts(key)?.clone()))
+    }
+
+    /// The allocator's latest decision for a Service.
+    pub(crate) fn allocation(&self, key: &ServiceKey) -> Option<&Allocation> {
+        self.services.records.get(key)?.allocation.as_ref()
+    }
+
+    /// Reconciles soon, even if nothing has changed.
+    pub(crate) fn request_reconcile(&mut self, now: Now) {
+        self.stack.handle_update(stack::Update::Other, now);
+    }
+
+    /// When the next reconcile or snapshot of the holdings is due, either of which may change the configuration.
+    pub(crate) fn next_decision(&self) -> Option<Instant> {
+        self.stack.poll_timeout().into_iter().chain(self.services.next_snapshot()).min()
     }
 
     fn pass_holdings(&mut self, now: Now) {

@@ -1,35 +1,32 @@
-//! The operator without a cluster: from manifests, Services, Nodes and the previous state to a decision.
+//! Predicts what commits do, for `lbstack plan`, `validate`, `convert` and `test`.
 //!
-//! The operator reacts to watch events and waits for its writes. A [`Simulation`] runs the same evaluation, allocator
-//! and settle loop, completes every write at once, and returns the state to which the operator converges. It treats
-//! every commit as approved.
+//! A [`Simulation`] applies them to a cluster in memory, in which the real [`Operator`](crate::Operator) runs. It first
+//! treats every commit as approved, because a plan shows the effect of a change. [`Simulation::hold`] then repeats the
+//! commits with the guard.
 
-use self::assumed::Assumed;
-use crate::address::allocator::driver::Driver;
-use crate::address::input::view::NodeView;
-use crate::address::{Allocation, Allocator, Blocker, Holdings, Ledger, ServiceFacts, ServiceKey};
-use crate::stack::children::api_server::service_facts;
-use crate::stack::configuration::active::next;
-use crate::stack::configuration::{Evaluation, Settings, StackPresence, empty_configuration, evaluate};
+mod assumed;
+mod cluster;
+
+use crate::address::{Allocation, Holdings, Ledger, ServiceFacts, ServiceKey};
+use crate::cluster::Node;
+use crate::operator::Prediction;
+use crate::stack::configuration::guard::Hold;
+use crate::stack::configuration::{DEFAULT_NAMESPACE, Evaluation, Settings, StackPresence, evaluate};
 use crate::stack::input::manifests::Stack;
-use crds::names::field_manager;
+use crate::time::Now;
+use cluster::Cluster;
 use crds::{Configuration, Speaker};
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use kube::ResourceExt as _;
+use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::time::Instant;
-
-mod assumed;
+use std::time::{Duration, Instant};
 
 /// A decision includes what the allocator does within this time, such as moving a Service that may no longer share.
-const HORIZON: SignedDuration = SignedDuration::from_secs(3);
-/// A configuration depends on who holds which address, and the reverse. Both are stable after three rounds.
-const MAX_ROUNDS: usize = 8;
+const HORIZON: Duration = Duration::from_secs(3);
 
 /// The state of a cluster.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Inputs {
     /// The active configuration.
     pub configuration: Option<Configuration>,
@@ -38,7 +35,7 @@ pub struct Inputs {
     /// The labels of each Namespace.
     pub namespaces: BTreeMap<String, BTreeMap<String, String>>,
     /// All Nodes.
-    pub nodes: Vec<NodeView>,
+    pub nodes: Vec<Node>,
     /// All Speakers, which report the subnets and gateways of their nodes.
     pub speakers: Vec<Speaker>,
     /// The last holder of each released address.
@@ -46,7 +43,7 @@ pub struct Inputs {
 }
 
 /// What a commit applies to the cluster.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Commit {
     /// The stack, if there is one.
     pub stack: Option<Stack>,
@@ -85,186 +82,132 @@ pub struct Outcome {
 }
 
 /// A cluster in memory, to which commits are applied one after the other.
-#[derive(Debug)]
 pub struct Simulation {
-    allocator: Allocator,
-    configuration: Option<Configuration>,
-    assumed: Assumed,
-    allocations: BTreeMap<ServiceKey, Allocation>,
-    due: BTreeSet<ServiceKey>,
-    instant: Instant,
-    now: Timestamp,
+    inputs: Inputs,
+    began: Now,
+    commits: Vec<Commit>,
+    cluster: Cluster,
+    /// The last commit has left another configuration than the one before it, or than the cluster's.
+    has_changed: bool,
 }
 
 impl Simulation {
     /// Starts as a new leader does: it reads everything before it decides anything.
     #[must_use]
-    pub fn new(inputs: Inputs, instant: Instant, now: Timestamp) -> Self {
-        let mut allocator = Allocator::default();
-        allocator.configure(inputs.configuration.as_ref().unwrap_or(&Configuration::default()));
-        allocator.remember(inputs.ledger);
-        for (name, labels) in inputs.namespaces {
-            allocator.namespace(&name, Some(labels));
-        }
-        for node in &inputs.nodes {
-            allocator.block(Blocker::Node(node.name_any()), node.addresses());
-        }
-        for speaker in &inputs.speakers {
-            allocator.speaker(&speaker.name_any(), speaker.status.as_ref());
-        }
-        let mut assumed = Assumed::new(&inputs.nodes, &inputs.speakers);
-        assumed.extend(inputs.configuration.as_ref(), &mut allocator);
-        for facts in inputs.services {
-            allocator.observe(facts, instant);
-        }
-        let (allocations, due) = Default::default();
-        let mut simulation =
-            Self { allocator, configuration: inputs.configuration, assumed, allocations, due, instant, now };
-        simulation.settle(now);
-        simulation
+    pub fn new(inputs: Inputs, instant: Instant, wall: Timestamp) -> Self {
+        let began = Now { instant, wall };
+        let api_server = inputs.configuration.as_ref().and_then(|active| active.content.api_server.as_ref());
+        let namespace = api_server.map_or(DEFAULT_NAMESPACE, |settings| &settings.namespace);
+        let cluster = Cluster::start(&inputs, namespace, Prediction::Approved, began);
+        Self { inputs, began, commits: Vec::new(), cluster, has_changed: false }
     }
 
     /// Applies the configuration of a commit, then its Services.
     pub fn apply(&mut self, commit: Commit) -> Decision {
-        let Commit { stack, manifests, namespaces, services, deleted } = commit;
-        self.reconcile(stack.as_ref(), &manifests);
-        for (name, labels) in namespaces {
-            self.allocator.namespace(&name, Some(labels));
+        // The operator runs beside its stack.
+        let namespace = commit.stack.as_ref().and_then(|stack| stack.object["metadata"]["namespace"].as_str());
+        if let Some(namespace) = namespace.filter(|namespace| *namespace != self.cluster.namespace) {
+            self.cluster = Cluster::start(&self.inputs, namespace, Prediction::Approved, self.began);
+            self.commits.iter().for_each(|earlier| apply_approved(&mut self.cluster, earlier));
         }
-        for facts in services {
-            self.apply_service(facts);
-        }
-        self.settle(self.now);
-        // Flux prunes after it has applied.
-        deleted.iter().for_each(|key| self.remove_service(key));
-        self.now += HORIZON;
-        self.allocator.expire(self.now);
-        self.settle(self.now);
-        let evaluation = self.reconcile(stack.as_ref(), &manifests);
+
+        let before = self.cluster.operator().configuration().map(|active| active.digest.clone());
+        apply_approved(&mut self.cluster, &commit);
+        let active = self.cluster.operator().configuration();
+        let digest = active.map(|active| &active.digest);
+        let live = self.inputs.configuration.as_ref();
+        self.has_changed = digest != before.as_ref() || live.is_some_and(|live| Some(&live.digest) != digest);
+
+        // The operator does not evaluate a suspended stack, but its errors matter once it is resumed.
+        let evaluation = self.cluster.evaluation.clone().unwrap_or_else(|| {
+            let presence = commit.stack.as_ref().map_or(StackPresence::Gone, StackPresence::Here);
+            evaluate(&commit.manifests[..], Settings::default(), presence, active, Some(&self.holdings()))
+        });
+        self.commits.push(commit);
         Decision { evaluation, ..self.state() }
+    }
+
+    /// The guard's objection to the last commit, if it has one. An earlier commit that is held stays part of the change.
+    #[must_use]
+    pub fn hold(&self) -> Option<Hold> {
+        if !self.has_changed {
+            return None;
+        }
+        let mut cluster = Cluster::start(&self.inputs, &self.cluster.namespace, Prediction::Guarded, self.began);
+        self.commits.iter().for_each(|commit| apply_guarded(&mut cluster, commit));
+        cluster.evaluation.and_then(|evaluation| evaluation.hold).or(cluster.approved)
     }
 
     /// Creates or changes one Service under the present configuration, and returns the allocator's decision.
     pub fn add_service(&mut self, facts: ServiceFacts) -> Option<&Allocation> {
         let key = facts.key.clone();
-        self.apply_service(facts);
-        self.settle(self.now);
-        self.allocations.get(&key)
+        self.cluster.apply_service(facts);
+        self.cluster.run();
+        self.cluster.operator().allocation(&key)
     }
 
     /// Deletes one Service.
     pub fn remove_service(&mut self, key: &ServiceKey) {
-        self.allocations.remove(key);
-        self.allocator.forget(key);
+        self.cluster.delete_service(key);
+    }
+
+    /// Lets time pass, so that addresses that drain expire.
+    pub fn wait(&mut self, time: Duration) {
+        self.cluster.wait(time);
     }
 
     /// The present state, with an empty evaluation.
     #[must_use]
     pub fn state(&self) -> Decision {
+        let operator = self.cluster.operator();
+        let outcome = |key: &ServiceKey| {
+            let facts = self.service(key).filter(|facts| facts.load_balancer)?;
+            let (addresses, labels) = (facts.status.addresses.clone(), facts.labels.clone());
+            Some((key.clone(), Outcome { allocation: operator.allocation(key)?.clone(), addresses, labels }))
+        };
         Decision {
             evaluation: Evaluation::default(),
-            configuration: self.configuration.clone(),
-            services: self.outcomes(),
-            node_addresses: self.allocator.holdings().node_addresses,
+            configuration: operator.configuration().cloned(),
+            services: operator.service_keys().filter_map(outcome).collect(),
+            node_addresses: self.holdings().node_addresses,
         }
     }
 
     /// Who holds which address.
     #[must_use]
     pub fn holdings(&self) -> Holdings {
-        self.allocator.holdings()
+        self.cluster.operator().allocator().holdings()
     }
 
     /// A Service as it is now.
     #[must_use]
     pub fn service(&self, key: &ServiceKey) -> Option<&ServiceFacts> {
-        self.allocator.facts(key)
-    }
-
-    /// Evaluates the manifests and allocates, until the configuration no longer changes.
-    fn reconcile(&mut self, stack: Option<&Stack>, manifests: &[Value]) -> Evaluation {
-        let presence = stack.map_or(StackPresence::Gone, StackPresence::Here);
-        // A suspended stack freezes the configuration. Without one to freeze, the best guess is the stack's own.
-        let is_frozen = stack.is_some_and(|stack| stack.is_suspended) && self.configuration.is_some();
-        let mut round = 1;
-        loop {
-            let (active, holdings) = (self.configuration.as_ref(), self.allocator.holdings());
-            let evaluation = evaluate(manifests, Settings::default(), presence, active, Some(&holdings));
-            let wanted = evaluation.content.clone().map(|content| next(active, 0, content));
-            if is_frozen || wanted.as_ref() == active || round == MAX_ROUNDS {
-                return evaluation;
-            }
-            self.assumed.extend(wanted.as_ref(), &mut self.allocator);
-            self.allocator.configure(wanted.as_ref().unwrap_or(&empty_configuration(active, "")));
-            let former = std::mem::replace(&mut self.configuration, wanted);
-            self.follow_api_server(former.as_ref());
-            self.settle(self.now);
-            round += 1;
-        }
-    }
-
-    /// Creates, changes or deletes the API server's Service, as the stack controller does.
-    fn follow_api_server(&mut self, former: Option<&Configuration>) {
-        let wanted = self.configuration.as_ref().and_then(|it| it.content.api_server.as_ref()).map(service_facts);
-        let former =
-            former.and_then(|it| it.content.api_server.as_ref()).map(|it| ServiceKey::of_api_server(&it.namespace));
-        if let Some(key) = former.filter(|key| wanted.as_ref().is_none_or(|facts| facts.key != *key)) {
-            self.remove_service(&key);
-        }
-        if let Some(facts) = wanted {
-            self.apply_service(facts);
-        }
-    }
-
-    /// Keeps what the API server keeps when a Service is applied again.
-    fn apply_service(&mut self, mut facts: ServiceFacts) {
-        let existing = self.allocator.facts(&facts.key);
-        facts.created = existing.map_or(self.now.as_second(), |existing| existing.created);
-        facts.status = existing.map(|existing| existing.status.clone()).unwrap_or_default();
-        self.allocator.observe(facts, self.instant);
-    }
-
-    fn outcomes(&self) -> BTreeMap<ServiceKey, Outcome> {
-        let outcome = |(key, allocation): (&ServiceKey, &Allocation)| {
-            let facts = self.allocator.facts(key).filter(|facts| facts.load_balancer)?;
-            let (addresses, labels) = (facts.status.addresses.clone(), facts.labels.clone());
-            Some((key.clone(), Outcome { allocation: allocation.clone(), addresses, labels }))
-        };
-        self.allocations.iter().filter_map(outcome).collect()
+        self.cluster.operator().allocator().facts(key)
     }
 }
 
-impl Driver for Simulation {
-    fn allocator(&mut self) -> &mut Allocator {
-        &mut self.allocator
-    }
+fn apply_approved(cluster: &mut Cluster, commit: &Commit) {
+    cluster.apply_configuration(commit);
+    cluster.apply_namespaces(&commit.namespaces);
+    commit.services.iter().for_each(|facts| cluster.apply_service(facts.clone()));
+    cluster.run();
+    // Flux prunes after it has applied.
+    commit.deleted.iter().for_each(|key| cluster.delete_service(key));
+    cluster.wait(HORIZON);
+}
 
-    fn due(&mut self) -> &mut BTreeSet<ServiceKey> {
-        &mut self.due
-    }
+/// The guard holds back only the configuration, so it meets the existing Services as the commit leaves them.
+fn apply_guarded(cluster: &mut Cluster, commit: &Commit) {
+    let is_known = |facts: &&ServiceFacts| cluster.operator().allocator().facts(&facts.key).is_some();
+    let (changed, new): (Vec<_>, Vec<_>) = commit.services.iter().partition(is_known);
+    cluster.apply_namespaces(&commit.namespaces);
+    changed.into_iter().for_each(|facts| cluster.apply_service(facts.clone()));
+    commit.deleted.iter().for_each(|key| cluster.delete_service(key));
+    cluster.wait(Duration::ZERO);
 
-    fn store_allocation(&mut self, key: ServiceKey, allocation: Allocation) {
-        self.due.insert(key.clone());
-        self.allocations.insert(key, allocation);
-    }
-
-    fn compare(&mut self, key: &ServiceKey) {
-        let (Some(allocation), Some(facts)) = (self.allocations.get(key), self.allocator.facts(key)) else { return };
-        let mut status = facts.status.clone();
-        if let Some(addresses) = allocation.addresses() {
-            status.addresses = addresses;
-            status.writer = Some(field_manager::OPERATOR_STATUS.to_owned());
-        }
-        if *allocation != Allocation::LeaveAlone {
-            status.allocated_message = allocation.condition().map(|condition| condition.message);
-        }
-        if status == facts.status {
-            self.allocator.settled(key);
-        } else {
-            let written = ServiceFacts { status, ..facts.clone() };
-            self.allocator.observe(written, self.instant);
-        }
-    }
+    cluster.apply_configuration(commit);
+    new.into_iter().for_each(|facts| cluster.apply_service(facts.clone()));
+    cluster.wait(HORIZON);
 }
 
 #[cfg(test)]

@@ -34,7 +34,6 @@ use std::time::Instant;
 
 mod choice;
 mod claim;
-pub mod driver;
 mod eviction;
 mod exchange;
 mod outcome;

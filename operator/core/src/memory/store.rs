@@ -92,9 +92,13 @@ impl Store {
     }
 
     /// Creates or replaces an object, as Flux does. An existing object keeps its status.
-    pub fn apply(&mut self, mut object: Value) {
-        let target = Target::of(&object);
-        if let Some(present) = self.get(&target) {
+    pub fn apply(&mut self, object: Value) {
+        self.apply_as(&Target::of(&object), object);
+    }
+
+    /// The same for an object that the API server would convert to the version of `target`.
+    pub(crate) fn apply_as(&mut self, target: &Target, mut object: Value) {
+        if let Some(present) = self.get(target) {
             merge(&mut object, &json!({"status": null}));
             merge(
                 &mut object,
@@ -107,7 +111,7 @@ impl Store {
             // The default of our CRDs.
             object["status"] = json!({"observedGeneration": -1});
         }
-        self.put(&target, object);
+        self.put(target, object);
     }
 
     /// Changes any field of an object, if it exists.

@@ -56,6 +56,8 @@ pub(super) struct Controller {
     pub(super) records: Records,
     pub(super) outputs: VecDeque<Output>,
     clock: Clock,
+    /// The cluster is not a predicted one, so speakers will report, and writes take time.
+    is_live: bool,
     published: Option<Published>,
     /// An input or a scan may need new decisions.
     must_allocate: bool,
@@ -87,12 +89,13 @@ pub(super) struct Reports<'a> {
 }
 
 impl Controller {
-    pub(super) fn new(now: Now) -> Self {
+    pub(super) fn new(is_live: bool, now: Now) -> Self {
         Self {
             allocator: Allocator::default(),
             records: Records::new(),
             outputs: VecDeque::new(),
             clock: Clock(now),
+            is_live,
             published: None,
             must_allocate: false,
             due: BTreeSet::new(),
@@ -236,7 +239,7 @@ impl Controller {
         let write = record.in_flight.take();
         match result {
             WriteResult::Written(service) => {
-                if write.as_ref().is_some_and(|write| write.change.addresses.is_some()) {
+                if self.is_live && write.as_ref().is_some_and(|write| write.change.addresses.is_some()) {
                     self.burst.note(now);
                 }
                 record.failures = 0;
@@ -269,10 +272,14 @@ impl Controller {
         }
     }
 
+    /// A paused allocator does not settle, so no snapshot can become due.
+    pub(super) fn next_snapshot(&self) -> Option<Instant> {
+        self.holdings.publish_at.0.filter(|_| self.allocator.is_settled())
+    }
+
     pub(super) fn poll_timeout(&self) -> Instant {
         let timeouts = [
-            // A paused allocator does not settle, so no snapshot can become due.
-            self.holdings.publish_at.0.filter(|_| self.allocator.is_settled()),
+            self.next_snapshot(),
             self.observation.diagnose_at.0,
             self.observation.observe_at.0,
             self.announcements.scan_at.0,
@@ -282,13 +289,13 @@ impl Controller {
 
     /// Runs the most urgent stage that is due.
     pub(super) fn advance(&mut self, now: Now) -> Option<Stage> {
-        let (Now { instant, .. }, is_synced) = (now, self.sync.is_done());
+        let (Now { instant, .. }, is_observable) = (now, self.sync.is_done() && self.is_live);
         if mem::take(&mut self.must_allocate) || self.allocation_timeout() <= instant {
             self.handle_timeouts(instant);
             self.allocate(now);
             return Some(Stage::Allocate);
         }
-        if self.announcements.scan_at.take_due(instant) && self.sync.has_speakers() {
+        if self.announcements.scan_at.take_due(instant) && self.sync.has_speakers() && self.is_live {
             self.announcements.refresh(&mut self.allocator);
             self.schedule_holdings(instant);
             self.announcements.scan(&mut self.records, &mut self.due, self.burst.is_on(instant), instant);
@@ -301,12 +308,12 @@ impl Controller {
             self.observation.schedule_problems(instant);
             return Some(Stage::Count);
         }
-        if self.observation.diagnose_at.take_due(instant) && is_synced {
+        if self.observation.diagnose_at.take_due(instant) && is_observable {
             let problems = self.observation.problems(&self.allocator, &self.announcements, &self.records);
             self.outputs.push_back(Measurement::Problems(problems).into());
             return Some(Stage::Diagnose);
         }
-        if self.observation.observe_at.take_due(instant) && is_synced {
+        if self.observation.observe_at.take_due(instant) && is_observable {
             self.observation.observe(&self.allocator, &self.announcements, &self.records, &self.nodes);
             return Some(Stage::Observe);
         }
@@ -414,14 +421,16 @@ impl Controller {
                 return;
             }
             tracing::info!(services = self.records.len(), "initial sync complete; allocating addresses");
-            self.allocator.suppose_subnets();
-            // Without the announcements, the first snapshot would show a working cluster as broken.
-            self.announcements.refresh(&mut self.allocator);
-            // The Services' conditions are still those of the previous leader, and show what has changed since.
-            self.observation.observe(&self.allocator, &self.announcements, &self.records, &self.nodes);
+            if self.is_live {
+                self.allocator.suppose_subnets();
+                // Without the announcements, the first snapshot would show a working cluster as broken.
+                self.announcements.refresh(&mut self.allocator);
+                // The Services' conditions are still those of the previous leader, and show what has changed since.
+                self.observation.observe(&self.allocator, &self.announcements, &self.records, &self.nodes);
+            }
             self.holdings.publish_at.at(instant);
         }
-        let has_stack = self.published.as_ref().is_some_and(|published| published.has_stack);
+        let has_stack = self.is_live && self.published.as_ref().is_some_and(|published| published.has_stack);
         self.allocator.wait_for_speakers(self.first_reports.must_wait(has_stack, &self.nodes, instant));
 
         // One round is not enough: a settled Service may free an address for which another waits.

@@ -3,10 +3,9 @@
 //! If the Nodes are known, they are assumed to have the addresses that they list. Otherwise every address of such a
 //! pool is assumed to be a node's.
 
-use crate::address::input::view::NodeView;
 use crate::address::{Allocator, Blocker, offered_addresses};
+use crate::cluster::Node;
 use crds::{Configuration, Speaker};
-use kube::ResourceExt as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -27,10 +26,12 @@ pub(super) enum Assumed {
 }
 
 impl Assumed {
-    pub(super) fn new(nodes: &[NodeView], speakers: &[Speaker]) -> Self {
+    pub(super) fn new(nodes: &[Node], speakers: &[Speaker]) -> Self {
         match (nodes, speakers) {
             (_, [_, ..]) => Self::Nothing,
-            ([_, ..], []) => Self::OfNodes(nodes.iter().map(|node| (node.name_any(), node.addresses())).collect()),
+            ([_, ..], []) => {
+                Self::OfNodes(nodes.iter().map(|node| (node.name.clone(), node.addresses().collect())).collect())
+            }
             ([], []) => Self::OfPools(BTreeSet::new()),
         }
     }

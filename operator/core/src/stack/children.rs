@@ -45,7 +45,7 @@ pub(super) fn materialised(ownership: &Ownership, spec: &LoadBalancerStackSpec) 
 
 /// The copy of `configuration`, and the ConfigMap that activates it. They have no stack label, so that they survive
 /// renaming the stack.
-pub(super) fn config_maps(ownership: &Ownership, configuration: &Configuration, turns: &Turns) -> Vec<Child> {
+pub(crate) fn config_maps(ownership: &Ownership, configuration: &Configuration, turns: &Turns) -> Vec<Child> {
     // This cannot fail, because the type has only string keys and no floating-point numbers.
     let text = serde_json::to_string(configuration).unwrap_or_default();
     let ownership = Ownership { stack: None, ..ownership.clone() };

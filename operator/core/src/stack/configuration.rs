@@ -26,7 +26,7 @@ use crds::configuration::{Configuration, Content, Origin};
 use std::collections::BTreeSet;
 
 /// The namespace in the install manifests.
-const DEFAULT_NAMESPACE: &str = "lbstack-system";
+pub(crate) const DEFAULT_NAMESPACE: &str = "lbstack-system";
 
 /// The settings of the operator that affect the result.
 #[derive(Clone, Copy, Debug, Default)]

@@ -8,7 +8,7 @@ use crate::address::{Family, FamilyPolicy, Protocol, ServiceFacts, ServiceKey, S
 use crds::condition::{self, ConditionType};
 use crds::names::annotation;
 use crds::reachability::{is_port_probed, listed_ports, names_port};
-use k8s_openapi::api::core::v1::{LoadBalancerIngress, NodeAddress, Service};
+use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ManagedFieldsEntry, ObjectMeta};
 use kube::{Resource, ResourceExt as _};
 use serde::{Deserialize, Serialize};
@@ -204,14 +204,22 @@ impl ServiceView {
 
     fn status_facts(&self) -> StatusFacts {
         let ingress = &self.status.load_balancer.ingress;
-        let allocated = condition::get(&self.status.conditions, ConditionType::ServiceAllocated);
-        StatusFacts {
+        let mut facts = StatusFacts {
             addresses: ingress.iter().filter_map(address).collect(),
             hostnames: ingress.iter().any(|entry| address(entry).is_none()),
             writer: writer(self.metadata.managed_fields.as_deref().unwrap_or_default()),
-            allocated_message: allocated.map(|condition| condition.message.clone()),
-            allocated_at: allocated.filter(|it| it.status == "True").map(|it| it.last_transition_time.0.as_second()),
-        }
+            ..StatusFacts::default()
+        };
+        facts.read_allocated(condition::get(&self.status.conditions, ConditionType::ServiceAllocated));
+        facts
+    }
+}
+
+impl StatusFacts {
+    /// Takes the facts that the condition `lbstack.dev/Allocated` stores.
+    pub(crate) fn read_allocated(&mut self, allocated: Option<&Condition>) {
+        self.allocated_message = allocated.map(|condition| condition.message.clone());
+        self.allocated_at = allocated.filter(|it| it.status == "True").map(|it| it.last_transition_time.0.as_second());
     }
 }
 
@@ -255,30 +263,6 @@ pub struct NamespaceView {
     /// Its metadata, without the parts that no decision needs.
     #[serde(deserialize_with = "metadata::lean")]
     pub metadata: ObjectMeta,
-}
-
-/// The metadata and addresses of a Node.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, Resource)]
-#[resource(inherit = k8s_openapi::api::core::v1::Node)]
-pub struct NodeView {
-    /// Its metadata, without the parts that no decision needs.
-    #[serde(deserialize_with = "metadata::lean")]
-    pub metadata: ObjectMeta,
-    #[serde(default)]
-    status: NodeStatusView,
-}
-
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-struct NodeStatusView {
-    addresses: Vec<NodeAddress>,
-}
-
-impl NodeView {
-    /// Its IP addresses, internal and external.
-    pub fn addresses(&self) -> BTreeSet<IpAddr> {
-        self.status.addresses.iter().filter_map(|address| address.address.parse().ok()).collect()
-    }
 }
 
 #[cfg(test)]

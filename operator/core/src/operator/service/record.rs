@@ -90,6 +90,18 @@ pub(super) struct Write {
 }
 
 impl Record {
+    /// The Service at the newest version seen.
+    pub(in crate::operator) fn service(&self, facts: ServiceFacts) -> ObservedService {
+        let Self { uid, version, observed, probed_ports, .. } = self;
+        ObservedService {
+            uid: uid.clone(),
+            version: version.clone(),
+            facts,
+            status: observed.clone(),
+            probed_ports: probed_ports.clone(),
+        }
+    }
+
     /// Returns the events of the unconfirmed write if the observed status shows that it took effect.
     pub(super) fn confirm_write(&mut self) -> Option<Vec<ServiceEvent>> {
         let write = self.unconfirmed.take().filter(|write| write.change.is_applied(&self.observed))?;

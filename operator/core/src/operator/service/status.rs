@@ -4,12 +4,14 @@
 //! stay. The address list is atomic, and `null` clears it regardless of who wrote it; server-side apply could remove
 //! only our own entries. The patch carries the `resourceVersion` of the decision, so any change in between rejects it.
 
+use super::record::ObservedService;
 use crate::address::input::view::ObservedStatus;
 use crate::address::status::announced::AnnouncedCondition;
 use crate::address::status::reachable::DesiredReachability;
 use crate::address::{Allocation, ServiceKey};
 use crds::announcement::AnnouncementReason;
-use crds::condition::{ConditionType, condition, set};
+use crds::condition::{ConditionType, condition, get, set};
+use crds::names::field_manager;
 use crds::tentative::Tentative;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
@@ -144,6 +146,29 @@ impl Change {
                 }
             }
         }
+    }
+
+    /// Changes a Service as the API server does with [`Change::patch`].
+    pub(crate) fn apply(&self, ObservedService { facts, status, .. }: &mut ObservedService) {
+        if let Some(addresses) = &self.addresses {
+            status.addresses.clone_from(addresses);
+            status.exact = true;
+            facts.status.addresses.clone_from(addresses);
+            facts.status.hostnames = false;
+            facts.status.writer = Some(field_manager::OPERATOR_STATUS.to_owned());
+        }
+        let conditions = [
+            (ConditionType::ServiceAllocated, &mut status.allocated),
+            (ConditionType::ServiceAnnounced, &mut status.announced),
+            (ConditionType::ServiceReachable, &mut status.reachable),
+        ];
+        for (type_, stored) in conditions {
+            let written = get(&self.set, type_);
+            if written.is_some() || self.removed.contains(&type_) {
+                *stored = written.cloned();
+            }
+        }
+        facts.status.read_allocated(status.allocated.as_ref());
     }
 
     /// Builds the patch for the status subresource.

@@ -189,10 +189,9 @@ impl Controller {
 
     /// Activates the configuration in the ConfigMap if it is the `wanted` one.
     fn adopt_stored(&mut self, wanted: Option<&Configuration>) {
+        let Some(wanted) = wanted.filter(|wanted| self.active() != Some(wanted)) else { return };
         let Some(stored) = self.context.stored(CONFIGURATION).intact() else { return };
-        if wanted.is_some_and(|wanted| wanted.digest == stored.digest && wanted.number == stored.number)
-            && self.active() != Some(&stored)
-        {
+        if wanted.digest == stored.digest && wanted.number == stored.number && self.active() != Some(&stored) {
             tracing::info!(number = stored.number, digest = stored.digest, "activated a configuration");
             self.stored_number = self.stored_number.max(stored.number);
             if let Some(former) = &self.active {

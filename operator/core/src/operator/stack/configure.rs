@@ -7,10 +7,12 @@
 use super::reconcile::{Progress, Step};
 use super::{Context, Controller, observe, own_pod};
 use crate::address::Holdings;
+use crate::operator::Prediction;
 use crate::operator::output::Measurement;
 use crate::operator::request::{Request, Verb};
 use crate::operator::watch::Watched;
-use crate::stack::children::daemonset;
+use crate::reach;
+use crate::stack::children::daemonset::{self, OwnPod};
 use crate::stack::children::plan::{Plan, PlanInput, StepName, plan};
 use crate::stack::configuration::accept::{digest_of_offered, takes_from_holders};
 use crate::stack::configuration::active::next;
@@ -21,7 +23,7 @@ use crate::stack::object::{Kind, ObjectId};
 use crate::stack::status::kstatus::CROSS_OBJECT_DEBOUNCE;
 use crate::stack::status::observed::ApplyResults;
 use crds::LoadBalancerStackSpec;
-use crds::configuration::{Configuration, Turns};
+use crds::configuration::{Configuration, Content, Turns};
 use crds::names::object::{BGP_PASSWORDS, CONFIGURATION, CONFIGURATION_COPY, MEMBERSHIP_SECRET, TURNS_KEY};
 use crds::stack::Rollout;
 use serde_json::json;
@@ -126,16 +128,39 @@ impl Controller {
         if stack.is_some_and(|stack| self.is_first_install(stack)) || matches!(presence, StackPresence::Gone) {
             return evaluation;
         }
-        let Some(holdings) = holdings else { return evaluation };
+        let Some(holdings) = holdings.filter(|_| setup.prediction != Some(Prediction::Approved)) else {
+            return evaluation;
+        };
 
         if let Some(active) = active {
             let speakers = evaluation.spec.as_ref().map(daemonset::settings).unwrap_or_default();
             let nodes = observe::announcers(cache, &setup.namespace, &speakers, holdings);
-            guard::apply(&mut evaluation, stack, active, &self.history, (holdings, &nodes));
+            if setup.prediction.is_some() && nodes.iter().all(|node| node.interfaces.is_none()) {
+                self.guard_without_reports(&mut evaluation, stack, active, holdings);
+            } else {
+                guard::apply(&mut evaluation, stack, active, &self.history, (holdings, &nodes));
+            }
         } else if self.has_lost_configuration() {
             missing::hold_after_loss(&mut evaluation, stack);
         }
         evaluation
+    }
+
+    /// Assumes that each node that the speakers' placement selects has a speaker, and the right interfaces.
+    fn guard_without_reports(
+        &self,
+        evaluation: &mut Evaluation,
+        stack: Option<&Stack>,
+        active: &Content,
+        holdings: &Holdings,
+    ) {
+        let present = self.last_good.as_ref().map(|(_, spec)| daemonset::settings(spec)).unwrap_or_default();
+        let wanted = evaluation.spec.as_ref().map_or_else(|| present.clone(), daemonset::settings);
+        let pod = daemonset::pod(&present, &OwnPod::default());
+        let nodes = Vec::from_iter(self.context.cache.nodes.values().map(|node| reach::Node::new(node, None, &pod)));
+        let [before, after] = [&present, &wanted].map(|speakers| reach::Node::with_speaker(&nodes, speakers));
+        let nodes = (!nodes.is_empty()).then_some([&before[..], &after[..]]);
+        guard::enforce(evaluation, stack, active, &self.history, (holdings, nodes));
     }
 
     /// Whether a stack has yet to get speakers. An uninstall leaves the stored configuration behind, but nothing uses it.

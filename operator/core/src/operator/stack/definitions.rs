@@ -35,6 +35,10 @@ struct Definition {
 impl Definitions {
     /// Records the result in `progress`.
     pub(super) fn reconcile(&mut self, context: &mut Context, progress: &mut Progress) -> Poll<Result<(), String>> {
+        if context.setup.prediction.is_some() {
+            progress.applied.runs.insert(StepName::Definitions, Run { is_done: true, ..Run::default() });
+            return Poll::Ready(Ok(()));
+        }
         let ownership = &progress.ownership;
         if self.owner.as_ref() != Some(&ownership.owner) {
             self.owner = Some(ownership.owner.clone());

@@ -7,9 +7,9 @@ use super::configure::{Attempt, Pass};
 use super::metallb::Trials;
 use super::report::Outcome;
 use super::{Context, Controller};
-use crate::operator::client;
 use crate::operator::output::{Measurement, Output};
 use crate::operator::watch::Watched;
+use crate::operator::{Prediction, client};
 use crate::stack::children::custom_resources::APPLY_STACK_CRD;
 use crate::stack::children::plan::StepName;
 use crate::stack::configuration::{Evaluation, StackPresence, missing};
@@ -223,6 +223,10 @@ impl Controller {
 
     /// Ends the writes of a reconcile, and prepares its report.
     pub(super) fn conclude(&mut self, progress: &mut Progress) -> Step {
+        // Of all statuses, a prediction needs only the hold that the guard reads back.
+        if self.context.setup.prediction == Some(Prediction::Approved) {
+            return Step::WriteStatuses(progress.evaluation.take().map(Box::new));
+        }
         self.retry_later(&progress.applied);
         let own_and_stack = self.remembered.own_pod.as_ref().zip(progress.stack.as_ref());
         let outcome = Outcome {

@@ -161,7 +161,7 @@ fn service(ownership: &Ownership, settings: &ApiServerSettings, ports: &[Value])
 }
 
 /// The Service as the allocator sees it.
-pub(crate) fn service_facts(settings: &ApiServerSettings) -> ServiceFacts {
+fn service_facts(settings: &ApiServerSettings) -> ServiceFacts {
     let addresses: Vec<_> = settings.addresses.iter().map(IpAddr::to_string).collect();
     ServiceFacts {
         key: ServiceKey::of_api_server(&settings.namespace),

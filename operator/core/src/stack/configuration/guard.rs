@@ -70,7 +70,18 @@ pub fn apply(
         return;
     }
 
-    let cluster = Surroundings { holdings, nodes: Some([&before, &after]), is_held: stack.is_some_and(is_holding) };
+    enforce(evaluation, stack, active, history, (holdings, Some([&before, &after])));
+}
+
+/// Like [`apply`], with the nodes as [`Surroundings`] has them.
+pub(crate) fn enforce(
+    evaluation: &mut Evaluation,
+    stack: Option<&Stack>,
+    active: &Content,
+    history: &History,
+    (holdings, nodes): (&Holdings, Option<[&[&Node]; 2]>),
+) {
+    let cluster = Surroundings { holdings, nodes, is_held: stack.is_some_and(is_holding) };
     evaluation.hold = check(evaluation, active, history, cluster);
     let Some(hold) = evaluation.hold.as_ref().filter(|hold| !hold.is_approved) else { return };
     // The rest of the commit may add the missing path, or the approval.

@@ -1,4 +1,5 @@
 use super::*;
+use crate::cluster::Node;
 use serde_json::{Value, json};
 
 fn view(mut object: Value) -> ServiceView {
@@ -86,11 +87,10 @@ fn our_conditions_are_found_among_others() {
 
 #[test]
 fn a_nodes_addresses_are_those_that_are_addresses() {
-    let node: NodeView = serde_json::from_value(json!({"metadata": {"name": "a"}, "status": {"images": [{"names": []}], "addresses": [
+    let node = Node::read(&json!({"metadata": {"name": "a"}, "status": {"images": [{"names": []}], "addresses": [
         {"type": "InternalIP", "address": "192.0.2.11"}, {"type": "Hostname", "address": "a"}, {"type": "ExternalIP", "address": "2001:db8::a"},
-    ]}}))
-    .unwrap();
-    assert_eq!(node.addresses(), ["192.0.2.11", "2001:db8::a"].map(|a| a.parse().unwrap()).into());
+    ]}}));
+    assert_eq!(BTreeSet::from_iter(node.addresses()), ["192.0.2.11", "2001:db8::a"].map(|a| a.parse().unwrap()).into());
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn a_service_with_malformed_managed_fields_is_still_read() {
     let view: ServiceView = serde_json::from_value(service).unwrap();
     assert_eq!(view.facts().status.writer.as_deref(), Some("other"));
     let node = json!({"metadata": {"name": "n", "managedFields": [entry("never", "9999-12-31T23:59:59Z", json!({}))]}});
-    assert!(serde_json::from_value::<NodeView>(node.clone()).is_ok());
+    assert_eq!(Node::read(&node).name, "n");
     assert!(serde_json::from_value::<NamespaceView>(node).is_ok());
 }
 

@@ -254,7 +254,7 @@ fn service_that_asks_for_the_address_or_its_pool_learns_that_it_is_not_shared() 
 fn address_of_a_node_is_refused_with_the_field_and_the_node() {
     let node =
         json!({"metadata": {"name": "a"}, "status": {"addresses": [{"type": "InternalIP", "address": ADDRESS}]}});
-    let inputs = Inputs { nodes: vec![serde_json::from_value(node).unwrap()], ..Inputs::default() };
+    let inputs = Inputs { nodes: vec![Node::read(&node)], ..Inputs::default() };
     let mut cluster = Simulation::new(inputs, epoch(), Timestamp::UNIX_EPOCH);
     cluster.apply(commit(&json!({"apiServer": {"addresses": ["192.0.2.9"]}})));
     let error = cluster.apply(commit(&with_address(json!({})))).evaluation.errors[0].to_string();

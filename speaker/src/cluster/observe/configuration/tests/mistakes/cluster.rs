@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use crds::condition::Reason;
 use crds::configuration::{Configuration, Turns};
 use k8s_openapi::ByteString;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use operator_core::address::allocator::driver::Driver as _;
+use k8s_openapi::jiff::Timestamp;
 use operator_core::address::{Holdings, Protocol, ServiceFacts, ServiceKey, ServicePort};
 use operator_core::cluster::placement;
 use operator_core::simulation::{Commit, Inputs, Simulation};
@@ -92,7 +92,7 @@ impl Cluster {
         assert!(services.iter().all(|it| !it.status.addresses.is_empty()), "{services:?}");
         let desired = desired(&active, &services, [&evaluation; 2], &scheduled(&evaluation));
         Network::new(&desired).assert_serves_everything();
-        Self { holdings: simulation.allocator().holdings(), stack, manifests, evaluation, active, services, desired }
+        Self { holdings: simulation.holdings(), stack, manifests, evaluation, active, services, desired }
     }
 
     pub(super) fn spec(&self) -> &Value {
@@ -154,26 +154,19 @@ impl Cluster {
         }
         let (number, content) = (self.active.number + 1, evaluation.content.take().unwrap());
         let wanted = Configuration { number, content, ..Configuration::default() };
-        let (services, holdings) = self.allocate(stack, &wanted);
+        let (services, holdings) = self.allocate(commit(stack, manifests));
         let desired = desired(&wanted, &services, [&self.evaluation, &evaluation], &nodes);
         if desired.acts_like(&self.desired) { Outcome::Harmless } else { self.roll_out(&desired, &wanted, holdings) }
     }
 
     /// The Services under a new configuration, once every drain has ended.
-    fn allocate(&self, stack: &Stack, wanted: &Configuration) -> (Vec<ServiceFacts>, Holdings) {
+    fn allocate(&self, commit: Commit) -> (Vec<ServiceFacts>, Holdings) {
         let mut simulation = simulation(Some(self.active.clone()), self.services.clone());
-        // A whole commit is slow, and only the API server's Service needs one.
-        if wanted.content.api_server == self.active.content.api_server {
-            simulation.allocator().configure(wanted);
-        } else {
-            simulation.apply(commit(stack, &self.manifests));
+        simulation.apply(commit);
+        for hours in [1, 1, 25] {
+            simulation.wait(Duration::from_hours(hours));
         }
-        for hours in [1, 2, 27] {
-            let now = Timestamp::UNIX_EPOCH + SignedDuration::from_hours(hours);
-            simulation.allocator().expire(now);
-            simulation.settle(now);
-        }
-        (services(&simulation), simulation.allocator().holdings())
+        (services(&simulation), simulation.holdings())
     }
 
     /// The guard's input.
