@@ -141,10 +141,14 @@ impl Store {
             let status = Status { code, ..Status::failure(reason, reason) };
             Err(Failure { status: Some(Box::new(status)), ..Failure::new(request, reason) })
         };
+        let as_asked = |object: &Value| {
+            let is_reduced = request.is_metadata_only && !object.is_null();
+            if is_reduced { json!({"metadata": object["metadata"]}) } else { object.clone() }
+        };
         let present = self.objects.get(target);
         let object = match (verb, present) {
             (Verb::Get, _) => self.get(target).cloned().unwrap_or_default(),
-            (Verb::List(selectors), _) => return Ok(self.select(target, selectors).cloned().collect()),
+            (Verb::List(selectors), _) => return Ok(self.select(target, selectors).map(as_asked).collect()),
             (Verb::Review(_), _) => json!({"status": {"allowed": true}}),
             (Verb::Create(_) | Verb::CreateWithKey(_), Some(_)) => return refuse(409, "AlreadyExists"),
             _ if !meets_preconditions(verb, self.get(target)) => {
@@ -177,7 +181,7 @@ impl Store {
                 self.put(target, object).clone()
             }
         };
-        Ok(if request.is_metadata_only && !object.is_null() { json!({"metadata": object["metadata"]}) } else { object })
+        Ok(as_asked(&object))
     }
 
     /// Applies the strategic merge patch of a Service's status. Returns false if the Service has another version.
