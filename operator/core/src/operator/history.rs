@@ -36,6 +36,8 @@ pub(super) struct Controller {
     not_before: Instant,
     /// The last write has failed, so the next failure needs no warning.
     is_failing: bool,
+    /// The write in flight began after the end of the term, so it is not repeated.
+    is_last_write: bool,
 }
 
 impl Controller {
@@ -51,6 +53,7 @@ impl Controller {
             write_at: Wake::default(),
             not_before: now,
             is_failing: false,
+            is_last_write: false,
         }
     }
 
@@ -126,6 +129,7 @@ impl Controller {
         }
         if self.writing.is_none() && self.write_at.take_due(now) {
             self.writing = self.history.as_ref().map(History::write);
+            self.is_last_write = !may_retry;
             let bytes = self.writing.as_ref().map_or(0, String::len) as u64;
             self.not_before = now + WRITE_INTERVAL.max(Duration::from_secs(bytes / BYTES_PER_SECOND));
         }
@@ -139,7 +143,9 @@ impl Controller {
         let was_failing = std::mem::replace(&mut self.is_failing, result.is_err());
         match result {
             Ok(()) => {}
-            Err(failure) if !may_retry => tracing::info!(%failure, "the last entries of ConfigMap {HISTORY} are lost"),
+            Err(failure) if self.is_last_write => {
+                tracing::info!(%failure, "the last entries of ConfigMap {HISTORY} are lost")
+            }
             Err(failure) => {
                 self.write_at.at(self.not_before);
                 if !was_failing {
