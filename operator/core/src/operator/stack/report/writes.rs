@@ -93,6 +93,10 @@ impl Reporter {
             let Some(Write { uid, subject, .. }) = self.writes.queue.pop_front() else { break };
             match response {
                 Ok(written) => self.handle_written(context, uid, subject, written),
+                // An old CRD of MetalLB has no status, so every further attempt would fail too.
+                Err(failure) if failure.has_code(404) && matches!(subject, Subject::Counters(_)) => {
+                    self.handle_written(context, uid, subject, Value::Null);
+                }
                 Err(failure) if failure.has_code(404) => {}
                 Err(failure) => {
                     tracing::info!(%failure, "cannot write a status; retrying");
