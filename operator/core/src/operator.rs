@@ -304,6 +304,12 @@ impl Operator {
         self.stack.poll_timeout().into_iter().chain(self.services.next_snapshot()).min()
     }
 
+    /// How often the stage `Announce` has evaluated a Service. It measures that stage's work without a clock.
+    #[must_use]
+    pub const fn evaluated_services(&self) -> usize {
+        self.services.announcements.evaluated
+    }
+
     fn pass_holdings(&mut self, now: Now) {
         if let Some(holdings) = &self.services.holdings.published {
             self.stack.handle_holdings(holdings, now);

@@ -4,6 +4,12 @@
 
 mod operator {
     mod cluster;
+    mod history;
+    mod ledger;
     mod objects;
+    mod paths;
+    mod service;
+    mod shutdown;
+    mod speakers;
     mod stack;
 }

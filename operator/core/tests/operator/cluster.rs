@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::time::{Duration, Instant};
 
-/// The pause before the write of a Service's status is repeated. In the product, the sender has the backoff.
+/// The time until the operator learns that the write of a Service's status has failed. It stands for the sender's backoff.
 const BACKOFF: Duration = Duration::from_millis(200);
 /// More stages or requests than this at one instant are a busy loop.
 const MOST_STEPS: usize = 100_000;
@@ -49,7 +49,7 @@ pub(crate) struct Cluster {
     /// Each fault, with a part of the names of the requests that it affects.
     faults: Vec<(String, Fault)>,
     hanging: Vec<Pending>,
-    backing_off: Vec<(Instant, Pending)>,
+    backing_off: Vec<(Instant, Input)>,
 }
 
 /// What happens to a request in place of its response.
@@ -74,8 +74,10 @@ pub(crate) struct Sent {
     pub(crate) body: Value,
     /// Dry runs count as writes.
     pub(crate) is_write: bool,
+    pub(crate) is_metadata_only: bool,
     /// The HTTP status that the API server has sent, even if the response was lost.
     pub(crate) code: u16,
+    pub(crate) at: Instant,
 }
 
 /// The clusters that tests start from. None has a leader yet.
@@ -114,6 +116,17 @@ impl Cluster {
     pub(crate) fn with_stack() -> Self {
         let mut cluster = Self::with_node();
         cluster.set_spec(json!({"pools": [{"name": "a", "addresses": ["192.0.2.0/28"]}]}));
+        cluster
+    }
+
+    /// No node and no stack, and the separate pool `a` of eight addresses. A former leader has activated it.
+    pub(crate) fn with_pool() -> Self {
+        let mut cluster = Self::empty();
+        cluster.put_pool("192.0.2.0/29");
+        cluster.start();
+        cluster.run(secs(5));
+        cluster.kill();
+        cluster.forget_history();
         cluster
     }
 }
@@ -193,23 +206,19 @@ impl Cluster {
         self.events.append(&mut leader.events);
         self.measurements.extend(leader.measurements.take().unwrap());
 
-        if let Some(position) = self.backing_off.iter().position(|(until, _)| *until <= now.instant) {
-            let (_, pending) = self.backing_off.remove(position);
+        if let Some(pending) = leader.pending.pop_front() {
             self.deliver(pending);
             return true;
         }
-        match leader.pending.pop_front() {
-            None => return false,
-            Some(Pending::Status(write)) if write.failures > 0 => {
-                self.backing_off.push((now.instant + BACKOFF, Pending::Status(write)));
-            }
-            Some(pending) => self.deliver(pending),
-        }
+        let is_over = |(until, _): &(Instant, Input)| *until <= now.instant || self.is_stopping;
+        let Some(position) = self.backing_off.iter().position(is_over) else { return false };
+        let (_, failure) = self.backing_off.remove(position);
+        self.send(failure);
         true
     }
 
     fn deliver(&mut self, pending: Pending) {
-        let mut sent = describe(&pending);
+        let mut sent = describe(&pending, self.now.instant);
         let position = self.faults.iter().position(|(part, _)| sent.name.contains(part));
         let mut fault = position.map(|position| self.faults[position].1);
         if sent.is_write && !sent.name.starts_with("dry-run") && fault.is_none() {
@@ -240,7 +249,11 @@ impl Cluster {
             }
         };
         self.requests.push(sent);
-        self.send(input);
+        if let Input::StatusWritten(_, WriteResult::Failed) = input {
+            self.backing_off.push((self.now.instant + BACKOFF, input));
+        } else {
+            self.send(input);
+        }
     }
 }
 
@@ -267,7 +280,7 @@ impl Cluster {
 
     /// The names of the requests that hang.
     pub(crate) fn hanging(&self) -> Vec<String> {
-        self.hanging.iter().map(|pending| describe(pending).name).collect()
+        self.hanging.iter().map(|pending| describe(pending, self.now.instant).name).collect()
     }
 }
 
@@ -306,6 +319,11 @@ impl Cluster {
         } else {
             self.put(STACK, json!({"spec": spec}));
         }
+    }
+
+    /// The separate pool `a`.
+    pub(crate) fn put_pool(&mut self, range: &str) {
+        self.put(POOL, json!({"spec": {"addresses": [range]}}));
     }
 
     /// A Node that is ready.
@@ -390,10 +408,11 @@ impl Cluster {
 
     /// The status and the reason of an object's condition, as in `True/Announced`, or `absent`.
     pub(crate) fn state(&self, name: Name, type_: &str) -> String {
-        match self.condition(name, type_) {
-            Value::Null => "absent".to_owned(),
-            condition => format!("{}/{}", text(&condition["status"]), text(&condition["reason"])),
+        let condition = self.condition(name, type_);
+        if condition.is_null() {
+            return "absent".to_owned();
         }
+        format!("{}/{}", text(&condition["status"]), text(&condition["reason"]))
     }
 
     /// The same for the stack.
@@ -457,13 +476,13 @@ pub(crate) fn changes(writes: &[String]) -> Vec<&str> {
     writes.iter().map(String::as_str).filter(is_change).collect()
 }
 
-fn describe(pending: &Pending) -> Sent {
+fn describe(pending: &Pending, at: Instant) -> Sent {
     let (caller, request) = match pending {
         Pending::Request(caller, request) => (Some(*caller), request),
         Pending::Status(write) => {
             let name = format!("status Service/{}", write.key.name());
             let body = write.change.patch(&write.key, &write.version);
-            return Sent { caller: None, name, body, is_write: true, code: 0 };
+            return Sent { caller: None, name, body, is_write: true, is_metadata_only: false, code: 0, at };
         }
     };
     let (verb, body) = match &request.verb {
@@ -478,7 +497,15 @@ fn describe(pending: &Pending) -> Sent {
         Verb::Delete { .. } => ("delete", &Value::Null),
     };
     let name = format!("{verb} {}/{}", request.target.kind, request.target.name);
-    Sent { caller, name, body: body.clone(), is_write: request.is_write(), code: 0 }
+    Sent {
+        caller,
+        name,
+        body: body.clone(),
+        is_write: request.is_write(),
+        is_metadata_only: request.is_metadata_only,
+        code: 0,
+        at,
+    }
 }
 
 fn code_of(response: &Input) -> u16 {

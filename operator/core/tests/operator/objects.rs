@@ -1,7 +1,7 @@
 //! The names of the objects that the tests use, and the fields that they read.
 
 use operator_core::operator::{Setup, Target};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The operator's namespace.
 pub(crate) const NAMESPACE: &str = "lb";
@@ -18,6 +18,8 @@ pub(crate) const ADVERTISEMENT: Name = Name::new(OURS, "L2Advertisement", "lan")
 pub(crate) const SPEAKER: Name = Name::new(OURS, "Speaker", "node");
 pub(crate) const CONFIG: Name = Name::new("v1", "ConfigMap", "lbstack-configuration");
 pub(crate) const COPY: Name = CONFIG.named("lbstack-configuration-copy");
+pub(crate) const LEDGER: Name = CONFIG.named("lbstack-ledger");
+pub(crate) const HISTORY: Name = CONFIG.named("lbstack-history");
 pub(crate) const SECRET: Name = Name::new("v1", "Secret", "lbstack-membership");
 pub(crate) const SET: Name = Name::new("apps/v1", "DaemonSet", "lbstack-speaker");
 pub(crate) const SLICE: Name = Name::new("discovery.k8s.io/v1", "EndpointSlice", "speakers");
@@ -53,6 +55,11 @@ impl<'a> Name<'a> {
 /// A Service of an application.
 pub(crate) const fn service(name: &str) -> Name<'_> {
     Name::new("v1", "Service", name).within("web")
+}
+
+/// The record of a speaker whose node has this address and prefix length on `eth0`.
+pub(crate) fn member(subnet: &str) -> Value {
+    json!({"rule": 1, "interfaces": [{"name": "eth0", "mac": "02:00:00:00:00:01", "carrier": true, "subnets": [subnet]}]})
 }
 
 /// The entries of a list that may be absent.

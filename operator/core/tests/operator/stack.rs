@@ -1,8 +1,20 @@
 //! Tests of the stack controller.
 
+mod api_server;
+mod approval;
+mod bgp;
+mod draining;
+mod interrupted;
+mod memory;
+mod missing;
+mod neighbors;
+mod rollout;
+mod stackless;
+mod traced;
+
 use super::cluster::*;
 use super::objects::*;
-use crds::names::label;
+use crds::names::{annotation, label};
 use crds::schema;
 use serde_json::{Value, json};
 
@@ -328,4 +340,32 @@ fn node_that_is_down_is_listed() {
         assert_eq!(cluster.is("Degraded") == "True/TrafficAtRisk", ready == "False");
         assert_eq!(cluster.get(STACK)["status"]["nodesDown"], expected, "Ready {ready}");
     }
+}
+
+#[test]
+fn no_request_asks_for_the_membership_key() {
+    let mut cluster = Cluster::with_stack();
+    cluster.start();
+    cluster.settle();
+    cluster.edit(SECRET, |secret| secret["metadata"]["labels"][label::STACK] = json!("former"));
+    cluster.start();
+    cluster.settle();
+    let requests = Vec::from_iter(cluster.requests.iter().filter(|sent| sent.name.ends_with("/lbstack-membership")));
+    let verbs = Vec::from_iter(requests.iter().map(|sent| sent.name.split_once(' ').unwrap().0));
+    assert_eq!(verbs, ["get", "create", "get", "dry-run", "apply"]);
+    assert!(requests.iter().all(|sent| sent.is_metadata_only), "{requests:?}");
+}
+
+#[test]
+fn counters_are_not_written_again_to_a_pool_of_metallb_without_a_status() {
+    let mut cluster = Cluster::with_node();
+    cluster
+        .put(Name::new("metallb.io/v1beta1", "IPAddressPool", "old"), json!({"spec": {"addresses": ["192.0.2.0/28"]}}));
+    cluster.set_spec(json!({"metallbObjects": true}));
+    cluster.inject("status IPAddressPool/old", Fault::Refuse(404));
+    cluster.start();
+    cluster.settle();
+    cluster.run(secs(700));
+    let is_counters = |sent: &&Sent| sent.name == "status IPAddressPool/old" && sent.body["kind"].is_null();
+    assert_eq!(cluster.requests.iter().filter(is_counters).count(), 1);
 }

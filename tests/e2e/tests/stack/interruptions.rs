@@ -3,7 +3,7 @@
 //!
 //! A proxy between the operator and the API server passes a set number of writes and then hangs. A gap is the point
 //! between two writes. The installation test kills each operator after one write. The change test starts a new change
-//! for each gap. `operator/src/stack/tests.rs` covers more orders and failures against a scripted API server.
+//! for each gap. `operator/core/tests/operator/stack.rs` covers more orders and failures in memory.
 
 use std::time::Duration;
 

@@ -34,7 +34,7 @@ pub(in crate::operator) struct AnnouncementTracker {
     pending: Option<BTreeSet<ServiceKey>>,
     /// The times of the last allocation and of the one before.
     allocations: [Option<Instant>; 2],
-    #[cfg(test)]
+    /// How many Services all scans so far have evaluated.
     pub(in crate::operator) evaluated: usize,
 }
 
@@ -81,10 +81,7 @@ impl AnnouncementTracker {
         }
         let pending = self.pending.replace(BTreeSet::new());
         for key in pending.unwrap_or_else(|| records.keys().cloned().collect()) {
-            #[cfg(test)]
-            {
-                self.evaluated += 1;
-            }
+            self.evaluated += 1;
             if let Some(again) = records.get_mut(&key).and_then(|record| self.evaluate(&key, record, due, now)) {
                 self.scan_at.at(again);
                 self.include(&key);
