@@ -97,3 +97,6 @@ impl EventLoop {
 fn now() -> Now {
     Now { instant: Instant::now().into_std(), wall: Timestamp::now() }
 }
+
+#[cfg(test)]
+mod tests;

@@ -134,3 +134,6 @@ where
         Api::namespaced_with(client.clone(), &target.namespace, &resource)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -91,3 +91,6 @@ async fn send(
         Err(error) => Err(WriteError::Api(error)),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -60,6 +60,28 @@ pub(crate) fn throttled_client(
     throttled(client(answer), fence.clone())
 }
 
+/// Like [`client`], for a server that `answer`s the lists, and whose watches have no events.
+pub(crate) fn quiet_client(answer: impl FnMut(&str, &str, &Value) -> Answer + Send + 'static) -> kube::Client {
+    let client = client(answer);
+    let send = move |request: http::Request<Body>| {
+        let (client, query) = (client.clone(), request.uri().query().unwrap_or_default());
+        let is_watch = query.contains("watch=true") && !query.contains("sendInitialEvents");
+        async move { if is_watch { std::future::pending().await } else { client.send(request).await } }
+    };
+    kube::Client::new(tower::service_fn(send), "default")
+}
+
+/// The response to a list.
+pub(crate) fn list(items: &[Value]) -> Answer {
+    Some((200, json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": "1"}, "items": items})))
+}
+
+/// A Service of the type `LoadBalancer`, in the namespace `web`.
+pub(crate) fn load_balancer(name: &str, version: &str) -> Value {
+    let metadata = json!({"namespace": "web", "name": name, "uid": name, "resourceVersion": version});
+    json!({"metadata": metadata, "spec": {"type": "LoadBalancer", "ipFamilies": ["IPv4"]}})
+}
+
 /// Each response is delayed by the value of `delay` at the time of the request.
 fn service(
     mut delay: impl FnMut() -> Duration + Send + 'static,

@@ -114,3 +114,6 @@ where
     };
     events(api, config, kind).filter_map(move |event| future::ready(convert(event))).boxed()
 }
+
+#[cfg(test)]
+mod tests;
