@@ -39,7 +39,7 @@ fn generated_docs_list_every_condition_and_reason() {
         [format!("`{it}`"), it.status().to_owned(), sentence(it.meaning()), sentence(it.fix().unwrap_or(""))]
     });
     table(PAGE, "reachable", ["reason", "status", "meaning", "fix"], &Vec::from_iter(rows));
-    let source = read("operator/src/service/events.rs");
+    let source = read("operator/core/src/operator/service/events.rs");
     let events = documented(&source).into_iter().filter_map(|(item, comment)| {
         Some([format!("`{}`", item.split('"').nth(1)?), sentence(comment.strip_prefix("Reason: ")?)])
     });
