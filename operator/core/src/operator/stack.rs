@@ -176,7 +176,7 @@ impl Controller {
 
     pub(super) fn handle_update(&mut self, update: Update, now: Now) {
         if self.is_reconciling() {
-            return self.deferred.push(update);
+            return self.defer(update);
         }
 
         let cache = &mut self.context.cache;
@@ -192,6 +192,22 @@ impl Controller {
             self.next_span.get_or_insert_with(reconcile_span);
             self.context.wake.at(now.instant + DEBOUNCE);
         }
+    }
+
+    /// A snapshot replaces the one before, so that a slow reconcile does not keep every version of a busy speaker.
+    fn defer(&mut self, mut update: Update) {
+        if let Update::Watched(..) = update {
+            return self.deferred.push(update);
+        }
+
+        let position = self.deferred.iter().position(|it| mem::discriminant(it) == mem::discriminant(&update));
+        let replaced = position.map(|position| self.deferred.remove(position));
+        if let (Some(Update::Speakers(earlier)), Update::Speakers(changes)) = (replaced, &mut update) {
+            let mut latest = BTreeMap::from_iter(earlier);
+            latest.extend(changes.drain(..));
+            changes.extend(latest);
+        }
+        self.deferred.push(update);
     }
 
     pub(super) fn handle_holdings(&mut self, holdings: &Arc<Holdings>, now: Now) {

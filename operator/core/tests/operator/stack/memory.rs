@@ -26,3 +26,30 @@ fn memory_levels_off_over_200_commits() {
     // The limit is ten bytes for each commit.
     assert!(cluster.number() >= 200 && second.bytes_current < 1_000);
 }
+
+#[test]
+fn reports_during_a_slow_reconcile_do_not_pile_up_and_none_is_lost() {
+    let mut cluster = Cluster::with_stack();
+    cluster.put_node("other", &[]);
+    cluster.serve(&["node", "other"]);
+    cluster.start();
+    cluster.settle();
+    cluster.inject("status LoadBalancerStack", Fault::Hang);
+    cluster.edit(STACK, |stack| stack["spec"]["pools"][0]["addresses"] = json!(["192.0.2.0/27"]));
+    cluster.run(secs(2));
+    assert_eq!((cluster.hanging().len(), cluster.number()), (1, 2));
+
+    cluster.report("other", json!({"configuration": 2}));
+    cluster.forget_history();
+    let heap = allocation_counter::measure(|| {
+        for round in 0..1_000 {
+            cluster.report("node", json!({"configuration": 1 + round % 2}));
+            cluster.put_node("node", &[&format!("198.51.100.{}", round % 2)]);
+            cluster.forget_history();
+        }
+    });
+    assert!(heap.bytes_current < 20_000, "{heap:?}");
+    cluster.heal();
+    cluster.run(secs(3));
+    assert!(cluster.is_ready() && cluster.is("Reconciling") == "absent", "{}", cluster.get(STACK)["status"]);
+}
