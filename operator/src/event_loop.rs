@@ -2,11 +2,13 @@
 
 use crate::context::{Context, FastFailover};
 use crate::statuses::StatusWriter;
-use crate::watch::{Stores, Watches};
+use crate::watch::{Stores, Watches, snapshots};
 use crate::{metrics, requests};
+use futures::stream::BoxStream;
+use futures::{FutureExt as _, StreamExt as _};
 use k8s_openapi::jiff::Timestamp;
 use operator_core::Operator;
-use operator_core::operator::{Input, Output, Setup};
+use operator_core::operator::{Input, Output, Setup, Stage};
 use operator_core::time::Now;
 use runtime::{deadline, memory};
 use tokio::task::JoinSet;
@@ -19,6 +21,7 @@ struct EventLoop {
     context: Context,
     operator: Operator,
     watches: Watches,
+    snapshots: BoxStream<'static, Input>,
     statuses: StatusWriter,
     /// The requests in flight.
     requests: JoinSet<Input>,
@@ -31,16 +34,24 @@ pub(crate) async fn run(
     stores: Stores,
     fast_failover: FastFailover,
 ) -> anyhow::Result<()> {
-    let (watches, mut events) = Watches::start(&context, &stores, &fast_failover);
+    let (watches, mut events) = Watches::start(&context);
+    let snapshots = snapshots(&stores, &fast_failover);
     let (shutdown, statuses) = (context.shutdown.clone(), StatusWriter::new(context.clone()));
-    let mut this =
-        EventLoop { context, operator: Operator::new(setup, now()), watches, statuses, requests: JoinSet::new() };
+    let mut this = EventLoop {
+        context,
+        operator: Operator::new(setup, now()),
+        watches,
+        snapshots,
+        statuses,
+        requests: JoinSet::new(),
+    };
     let (mut inputs, mut trim_at) = (Vec::new(), None);
     loop {
         this.advance(inputs.drain(..));
         tokio::select! {
             () = shutdown.cancelled() => break,
             error = this.watches.ended() => return Err(error),
+            Some(snapshot) = this.snapshots.next() => inputs.push(snapshot),
             Some(response) = this.requests.join_next() => inputs.push(response?),
             _ = events.recv_many(&mut inputs, BATCH) => {
                 trim_at.get_or_insert_with(|| Instant::now() + memory::TRIM_DELAY);
@@ -76,6 +87,13 @@ impl EventLoop {
             }
             let Some(stage) = stage else { return };
             self.operator.handle_cost(stage, ended - began.instant, ended);
+
+            // A report may take a node out, which must not wait for the other stages that are due.
+            if !matches!(stage, Stage::Paths | Stage::Allocate)
+                && let Some(snapshot) = self.snapshots.next().now_or_never().flatten()
+            {
+                self.operator.handle_input(snapshot, now());
+            }
         }
     }
 

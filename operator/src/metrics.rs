@@ -53,9 +53,9 @@ pub(crate) fn record(Metrics { stack, services, problems, events_dropped, .. }: 
             stack.config_number.set(i64::try_from(number.unwrap_or(0)).unwrap_or(i64::MAX));
         }
         Measurement::Stale(is_stale) => _ = stack.config_stale.set(is_stale.into()),
-        Measurement::Reconcile(duration) => {
+        Measurement::Reconcile(began) => {
             stack.reconciles.inc();
-            stack.reconcile_seconds.observe(duration.as_secs_f64());
+            stack.reconcile_seconds.observe(began.elapsed().as_secs_f64());
         }
         Measurement::ReconcileError => _ = stack.reconcile_errors.inc(),
         Measurement::Stack(conditions, warnings, subjects) => {

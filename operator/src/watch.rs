@@ -7,7 +7,7 @@ mod slim;
 mod store;
 
 pub(crate) use api_client::watch::config;
-pub(crate) use inputs::Watches;
+pub(crate) use inputs::{Watches, snapshots};
 pub(crate) use slim::Slim;
 pub(crate) use store::Stores;
 use store::values;

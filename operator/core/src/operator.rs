@@ -123,7 +123,7 @@ pub enum Input {
 /// A unit of work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// Takes out the nodes that do not forward. Neither a burst of Services nor a held stack may delay that.
+    /// Takes out the nodes that do not forward. Their clients fail until then.
     Paths,
     /// Decides the addresses, and writes the statuses of Services.
     Allocate,

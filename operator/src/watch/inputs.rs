@@ -3,7 +3,7 @@
 use super::{Slim, Stores, config, events};
 use crate::context::{Context, FastFailover};
 use crate::requests::api;
-use futures::stream::BoxStream;
+use futures::stream::{BoxStream, select_all};
 use futures::{Stream, StreamExt as _, future};
 use kube::api::DynamicObject;
 use kube::core::PartialObjectMeta;
@@ -30,11 +30,7 @@ pub(crate) struct Watches {
 impl Watches {
     /// Starts the watches that every term needs. One unreadable object never fails a list, because the views accept
     /// whatever the API server accepts.
-    pub(crate) fn start(
-        context: &Context,
-        stores: &Stores,
-        fast_failover: &FastFailover,
-    ) -> (Self, mpsc::Receiver<Input>) {
+    pub(crate) fn start(context: &Context) -> (Self, mpsc::Receiver<Input>) {
         let (sender, receiver) = mpsc::channel(QUEUE);
         let mut watches = Self { context: context.clone(), sender, tasks: JoinSet::new(), requested: BTreeMap::new() };
         let services = events(Api::<ServiceView>::all(context.client.clone()), config(), "Service");
@@ -42,10 +38,6 @@ impl Watches {
         let namespaces = events(Api::<NamespaceView>::all(context.client.clone()), config(), "Namespace");
         watches
             .spawn(namespaces.map(|event| Input::Namespace(convert(event, |it| (it.name_any(), it.labels().clone())))));
-        watches.spawn(stores.nodes.snapshots().map(Input::Nodes));
-        watches.spawn(stores.speakers.snapshots().map(Input::Speakers));
-        watches.spawn(stores.slices.snapshots().map(Input::Slices));
-        watches.spawn(super::values(fast_failover).map(Input::FastFailover));
         (watches, receiver)
     }
 
@@ -85,6 +77,17 @@ impl Watches {
             {}
         })
     }
+}
+
+/// The latest state of the shared stores. It bypasses the channel, so a speaker's report never waits behind Services.
+pub(crate) fn snapshots(stores: &Stores, fast_failover: &FastFailover) -> BoxStream<'static, Input> {
+    let streams = [
+        stores.nodes.snapshots().map(Input::Nodes).boxed(),
+        stores.speakers.snapshots().map(Input::Speakers).boxed(),
+        stores.slices.snapshots().map(Input::Slices).boxed(),
+        super::values(fast_failover).map(Input::FastFailover).boxed(),
+    ];
+    select_all(streams).boxed()
 }
 
 fn convert<K, T>(event: Event<K>, read: impl FnOnce(K) -> T) -> ListEvent<T> {

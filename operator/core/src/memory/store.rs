@@ -63,6 +63,12 @@ impl Store {
         self.version
     }
 
+    /// A `resourceVersion` for an object that the caller keeps itself, so that all versions have one order.
+    pub(crate) const fn take_version(&mut self) -> u64 {
+        self.version += 1;
+        self.version
+    }
+
     /// An object.
     #[must_use]
     pub fn get(&self, target: &Target) -> Option<&Value> {

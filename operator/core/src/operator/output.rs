@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tracing::Span;
 
 /// An output. It may hold passwords, so it is not `Debug`.
@@ -79,8 +79,8 @@ pub enum Measurement {
     Configuration(Option<u64>),
     /// Whether the desired configuration is rejected.
     Stale(bool),
-    /// A reconcile of the stack has ended after this time.
-    Reconcile(Duration),
+    /// A reconcile of the stack, which began at this time, has ended. Only the caller knows how long its last stage took.
+    Reconcile(Instant),
     /// That reconcile has failed, and will be retried.
     ReconcileError,
     /// The conditions, warnings and problems of the active stack.

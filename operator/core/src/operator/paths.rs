@@ -1,8 +1,8 @@
 //! `fastFailover.paths`: stores the nodes that are taken out in the configuration's ConfigMap, where speakers read them.
 //! [`crate::paths`] decides which nodes those are.
 //!
-//! This controller reads the reports without a delay, and patches only its own key. So neither a burst of Services nor
-//! a stack that is held, invalid or suspended delays it.
+//! This controller reads the reports without a delay, and patches only its own key. It waits for at most one stage of
+//! a burst of Services, and not at all for a stack that is held, invalid or suspended.
 
 use super::client::Client;
 use super::output::EventType;

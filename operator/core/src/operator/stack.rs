@@ -196,6 +196,11 @@ impl Controller {
 
     /// A snapshot replaces the one before, so that a slow reconcile does not keep every version of a busy speaker.
     fn defer(&mut self, mut update: Update) {
+        // The operator itself keeps rewriting the ledger and the history, which are large.
+        if let Update::Watched(watched @ Watched::Objects(Kind::ConfigMap), WatchEvent::Applied(newer)) = &update {
+            let is_older = |object: &Value| object["metadata"]["uid"] == newer["metadata"]["uid"];
+            self.deferred.retain(|it| !matches!(it, Update::Watched(of, WatchEvent::Applied(object)) if of == watched && is_older(object)));
+        }
         if let Update::Watched(..) = update {
             return self.deferred.push(update);
         }
@@ -241,7 +246,7 @@ impl Controller {
                 self.running = Some(reconcile);
                 return true;
             }
-            self.context.client.measure(Measurement::Reconcile(now.instant - reconcile.began));
+            self.context.client.measure(Measurement::Reconcile(reconcile.began));
         }
         self.rest();
         true

@@ -7,6 +7,7 @@ use super::{Commit, Inputs};
 use crate::Operator;
 use crate::address::input::view::ObservedStatus;
 use crate::address::{ServiceFacts, ServiceKey};
+use crate::cluster::{Node, placement};
 use crate::json;
 use crate::memory::{Leader, Pending, Store, service_target};
 use crate::operator::{
@@ -21,9 +22,11 @@ use crate::stack::object::{Kind, Owner, Ownership};
 use crate::stack::status::kstatus::CROSS_OBJECT_DEBOUNCE;
 use crate::time::Now;
 use crds::LoadBalancerStack;
+use crds::condition::{ConditionType, condition};
 use crds::configuration::Turns;
-use crds::names::annotation;
 use crds::names::object::{CONFIGURATION, LEDGER, SPEAKER};
+use crds::names::{annotation, field_manager};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
@@ -46,8 +49,6 @@ pub(super) struct Cluster {
     now: Now,
     /// The objects of the last commit. The next one prunes those that it lacks.
     applied: Vec<Target>,
-    /// The `resourceVersion` of the latest change of a Service.
-    version: u64,
 }
 
 impl Cluster {
@@ -62,14 +63,12 @@ impl Cluster {
             assumed: Assumed::new(&inputs.nodes, &inputs.speakers),
             now,
             applied: Vec::new(),
-            version: 0,
         };
         cluster.store_objects(inputs);
         cluster.leader.follow(&cluster.store, now);
         cluster.assumed.extend(inputs.configuration.as_ref(), cluster.leader.operator.allocator_mut());
 
-        let nodes = inputs.nodes.iter().map(|node| (node.name.clone(), Arc::new(node.clone())));
-        cluster.send(Input::Nodes(nodes.collect()));
+        cluster.send(Input::Nodes(inputs.nodes.iter().map(|node| (node.name.clone(), registered(node))).collect()));
         let statuses =
             inputs.speakers.iter().map(|it| (it.name_any(), Arc::new(it.status.clone().unwrap_or_default())));
         cluster.send(Input::Speakers(statuses.collect()));
@@ -79,10 +78,7 @@ impl Cluster {
         let has_api_server = inputs.configuration.as_ref().is_some_and(|active| active.content.api_server.is_some());
         let own = has_api_server.then(|| ServiceKey::of_api_server(namespace));
         for facts in inputs.services.iter().filter(|facts| Some(&facts.key) != own.as_ref()) {
-            let status =
-                ObservedStatus { addresses: facts.status.addresses.clone(), exact: true, ..ObservedStatus::default() };
-            let service =
-                cluster.next_version(ObservedService { facts: facts.clone(), status, ..ObservedService::default() });
+            let service = cluster.next_version(observed(facts.clone()));
             cluster.send(Input::Service(ListEvent::Applied(service)));
         }
         cluster.wait(Duration::ZERO);
@@ -248,11 +244,34 @@ impl Cluster {
     }
 
     fn next_version(&mut self, service: ObservedService) -> Box<ObservedService> {
-        self.version += 1;
-        Box::new(ObservedService { version: self.version.to_string(), ..service })
+        Box::new(ObservedService { version: self.store.take_version().to_string(), ..service })
     }
 
     fn send(&mut self, input: Input) {
         self.leader.operator.handle_input(input, self.now);
     }
+}
+
+/// Every kubelet sets the label of its operating system, but a Node in a file may lack it.
+fn registered(node: &Node) -> Arc<Node> {
+    let mut node = node.clone();
+    node.labels.entry(placement::OS_LABEL.to_owned()).or_insert_with(|| "linux".to_owned());
+    Arc::new(node)
+}
+
+/// A Service with the status that its facts describe. The time of `Allocated` orders the holders of a shared address.
+fn observed(mut facts: ServiceFacts) -> ObservedService {
+    let stored = &mut facts.status;
+    let since = stored.allocated_at.and_then(|second| Timestamp::from_second(second).ok());
+    let allocated = stored.allocated_message.as_ref().map(|message| Condition {
+        last_transition_time: Time(since.unwrap_or_default()),
+        ..condition(ConditionType::ServiceAllocated, since.is_some(), "", message)
+    });
+    // kubectl leaves the managers out, but only lbstack writes that condition.
+    if since.is_some() {
+        stored.writer.get_or_insert_with(|| field_manager::OPERATOR_STATUS.to_owned());
+    }
+    let status =
+        ObservedStatus { addresses: stored.addresses.clone(), exact: true, allocated, ..ObservedStatus::default() };
+    ObservedService { facts, status, ..ObservedService::default() }
 }

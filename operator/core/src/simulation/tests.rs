@@ -103,3 +103,42 @@ fn draining_node_address_takes_no_new_service_and_no_protected_port() {
         ["192.0.2.1", "", ""]
     );
 }
+
+/// Services as `kubectl get` prints them: with lbstack's condition, and without their managers.
+fn listed(simulation: &Simulation) -> Vec<ServiceFacts> {
+    let mut services =
+        Vec::from_iter(simulation.state().services.keys().map(|key| simulation.service(key).unwrap().clone()));
+    services.iter_mut().for_each(|facts| facts.status.writer = None);
+    services
+}
+
+fn with_spec(spec: Value) -> Commit {
+    Commit { stack: Some(Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec}))), ..Commit::default() }
+}
+
+#[test]
+fn listed_service_of_the_api_server_follows_the_stack_among_many_others() {
+    let pools = json!([{"name": "main", "addresses": ["10.0.0.0/24"]}]);
+    let serving = |address: &str| with_spec(json!({"pools": pools, "apiServer": {"addresses": [address]}}));
+    let services = Vec::from_iter((0..100).map(|number| service(&format!("s{number}"))));
+    let mut live = Simulation::new(Inputs { services, ..Inputs::default() }, epoch(), Timestamp::UNIX_EPOCH);
+    live.apply(serving("192.0.2.1"));
+
+    let mut simulation =
+        Simulation::new(Inputs { services: listed(&live), ..Inputs::default() }, epoch(), Timestamp::UNIX_EPOCH);
+    simulation.apply(serving("192.0.2.1"));
+    let key = ServiceKey::of_api_server(DEFAULT_NAMESPACE);
+    assert_eq!(simulation.apply(serving("192.0.2.2")).services[&key].addresses, [IpAddr::from([192, 0, 2, 2])]);
+    assert!(!simulation.apply(with_spec(json!({"pools": pools}))).services.contains_key(&key));
+}
+
+#[test]
+fn listed_services_keep_their_allocation_time_and_lose_their_addresses_with_on_deletion_clear() {
+    let inputs = Inputs { services: listed(&running()), ..Inputs::default() };
+    let allocated_at = inputs.services[0].status.allocated_at;
+    let mut simulation = Simulation::new(inputs, epoch(), Timestamp::UNIX_EPOCH + Duration::from_hours(1));
+    simulation
+        .apply(with_spec(json!({"onDeletion": "Clear", "pools": [{"name": "main", "addresses": ["192.0.2.0/29"]}]})));
+    assert_eq!(simulation.service(&service("a").key).unwrap().status.allocated_at, allocated_at);
+    assert_eq!(addresses(&simulation.apply(Commit::default())), ["", ""]);
+}

@@ -170,7 +170,7 @@ impl Controller {
         Poll::Ready(is_clean)
     }
 
-    /// Returns whether the writes may begin.
+    /// Returns whether the writes may begin. Those for a suspended stack are no change of its configuration.
     fn check_owner(&mut self, work: &Work, progress: &mut Progress) -> Poll<bool> {
         let first = work.steps.iter().find(|todo| !todo.children.is_empty());
         if first.is_none() && work.pruned.is_empty() {
@@ -180,7 +180,7 @@ impl Controller {
         let owner = ready!(self.context.client.read_owner());
         let exists = owner.as_ref().is_ok_and(|owner| owner.as_ref() == Some(&progress.ownership.owner));
         match (owner, first) {
-            (Ok(_), _) => progress.has_written |= exists,
+            (Ok(_), _) => progress.has_written |= exists && !progress.is_suspended(),
             (Err(failure), Some(todo)) => progress.applied.fail(todo.step, failure.to_string()),
             (Err(failure), None) => progress.applied.prune_failure = Some(failure.to_string()),
         }

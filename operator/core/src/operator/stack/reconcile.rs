@@ -71,6 +71,10 @@ pub(super) struct Progress {
 }
 
 impl Progress {
+    pub(super) fn is_suspended(&self) -> bool {
+        self.stack.as_ref().is_some_and(|stack| stack.is_suspended)
+    }
+
     pub(super) fn presence(&self) -> StackPresence<'_> {
         match &self.stack {
             Some(stack) => StackPresence::Here(stack),
@@ -214,7 +218,7 @@ impl Controller {
         progress.has_seen_all = self.may_configure(&progress.applied);
         if !progress.has_seen_all {
             self.conclude(progress)
-        } else if progress.stack.as_ref().is_some_and(|stack| stack.is_suspended) {
+        } else if progress.is_suspended() {
             self.follow_api_servers(progress)
         } else {
             self.attempt(Pass::AsWritten, progress)
