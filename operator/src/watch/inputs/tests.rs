@@ -18,7 +18,7 @@ fn unreadable() -> Value {
 async fn unreadable_objects_fail_no_list() {
     let client = stub::quiet_client(|_, _, _| stub::list(&[unreadable()]));
     let (context, stores) = (stub::context(client.clone(), Fence::new()), Stores::default());
-    let (mut watches, mut inputs) = Watches::start(&context, &stores, &FastFailover::default());
+    let (mut watches, mut inputs) = Watches::start(&context);
     let wanted =
         [Watched::Stacks, Watched::Definitions, Watched::Objects(Kind::Service), Watched::Objects(Kind::IPAddressPool)];
     wanted.into_iter().for_each(|watched| watches.add(watched));
