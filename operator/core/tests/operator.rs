@@ -5,11 +5,18 @@
 mod operator {
     mod cluster;
     mod history;
+    mod holders;
+    mod invalid;
     mod ledger;
     mod objects;
     mod paths;
+    mod requests;
+    mod segment;
     mod service;
     mod shutdown;
+    mod sources;
     mod speakers;
     mod stack;
+    mod statuses;
+    mod user_inputs;
 }
