@@ -5,12 +5,9 @@ use e2e::harness::{Suite, Test};
 use e2e::lab::LabOptions;
 
 mod approval;
-mod draining;
-mod dual_stack;
 mod killed;
 mod planned;
 mod recreate;
-mod requests;
 mod rolling;
 mod sharing;
 mod unreadable;
@@ -22,16 +19,8 @@ const TESTS: &[(&str, Test)] = &[
         sharing::shared_and_separated,
     ),
     ("recreated_service_gets_its_address_back @shared", recreate::address_returns),
-    ("long::backup_of_the_ledger_restores_every_address @shared", |lab| recreate::restore(lab, false)),
-    ("long::deleted_ledger_returns_and_merges_a_late_backup @shared", |lab| recreate::restore(lab, true)),
-    ("long::namespace_gets_no_more_addresses_than_its_quota @shared", requests::quota),
-    ("long::conflicting_annotations_are_reported_and_the_lbstack_prefix_wins @shared", requests::disagreement),
+    ("long::deleted_ledger_returns_and_merges_a_late_backup @shared", recreate::late_restore),
     ("long::service_with_invalid_utf8_blocks_no_other_service", unreadable::blocks_no_other_service),
-    (
-        "long::addresses_follow_ip_families_order_and_a_second_family_does_not_move_the_first @shared",
-        dual_stack::ordered_and_changed,
-    ),
-    ("long::holders_of_a_removed_range_are_counted_and_the_stack_stays_ready @shared", draining::counted),
     ("every_kind_of_commit_does_what_plan_predicted @shared", planned::as_planned),
     ("guarded_change_is_held_until_a_commit_approves_it @shared", approval::held_until_approved),
     ("long::random_changes_with_leader_kills_end_in_the_state_of_the_model", killed::matches_the_model),

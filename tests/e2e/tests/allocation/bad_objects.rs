@@ -2,8 +2,8 @@
 //! its error in a condition, and no new address may be announced.
 //!
 //! The schema cases come from `crds/tests/cases`. This test submits them without a dry run to the operator's namespace,
-//! and applies the stack cases as edits of the active stack. `stack/faults.rs` covers stacks that pass the schema
-//! and then stall.
+//! and applies the stack cases as edits of the active stack. `operator/core/tests/operator/invalid.rs` covers stacks
+//! that pass the schema and then stall.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};

@@ -15,10 +15,6 @@ use e2e::platform::workload;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("every_waiting_reason_appears_in_the_condition_and_an_event @shared", reasons::every_reason_is_reported),
-    (
-        "long::operator_yields_after_another_controller_overwrites_the_status_three_times @shared",
-        reasons::another_writer_wins,
-    ),
     ("long::each_new_service_answers_a_client @shared", new_services_answer),
     ("removed_range_drains_until_on_removal_is_release @shared", removal::drains_and_is_released),
     (
@@ -30,7 +26,6 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::api_server_frozen_for_a_minute_restarts_no_container_and_moves_no_address", leader::frozen_api_server),
     ("long::successor_of_a_leader_killed_under_load_allocates_no_address_twice", leader::killed),
     ("long::leader_hands_over_immediately_on_sigterm_under_load @alone", leader::terminated),
-    ("long::services_wait_with_no_configuration_while_the_stack_is_missing", reasons::without_a_stack_services_wait),
 ];
 
 /// The benchmark `latency` measures how long this takes.

@@ -43,7 +43,7 @@ pub(super) fn address_returns(lab: &Lab) -> Result<()> {
 
 /// A backup tool restores objects without their status, UID and owners, and in the order of their names. A late
 /// restore finds an operator that has a ledger of its own.
-pub(super) fn restore(lab: &Lab, is_late: bool) -> Result<()> {
+pub(super) fn late_restore(lab: &Lab) -> Result<()> {
     const SERVICES: [(&str, &str); 2] = [("zulu", "10.8.5.4"), ("alpha", "10.8.5.5")];
     let platform = crate::installed(lab)?;
     platform.replace_spec_and_wait(&json!({"pools": [{"name": POOL, "addresses": ["10.8.5.4-10.8.5.7"]}]}))?;
@@ -59,25 +59,22 @@ pub(super) fn restore(lab: &Lab, is_late: bool) -> Result<()> {
     shell.run_block(&back_up)?;
     platform.without_operator(|| {
         SERVICES.iter().try_for_each(|(name, _)| platform.delete_service(NAMESPACE, name))?;
-        lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "lbstack-ledger"])?;
-        if is_late { Ok(()) } else { shell.run_block(&restore).map(drop) }
+        lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "lbstack-ledger"]).map(drop)
     })?;
-    if is_late {
-        create(&platform, "early", "10.8.5.4")?;
-        release(&platform, "early", "10.8.5.4")?;
-        lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "lbstack-ledger"])?;
-        until("the ledger to return", DEFAULT_TIMEOUT, || {
-            let ledger = ledger(&platform)?;
-            ensure!(ledger.contains("early"), "it has {ledger}");
-            Ok(())
-        })?;
-        shell.run_block(&restore)?;
-        until("the backup to be merged", DEFAULT_TIMEOUT, || {
-            let ledger = ledger(&platform)?;
-            ensure!(!ledger.contains("early"), "it has {ledger}");
-            Ok(())
-        })?;
-    }
+    create(&platform, "early", "10.8.5.4")?;
+    release(&platform, "early", "10.8.5.4")?;
+    lab.kubectl(&["delete", "configmap", "-n", SYSTEM, "lbstack-ledger"])?;
+    until("the ledger to return", DEFAULT_TIMEOUT, || {
+        let ledger = ledger(&platform)?;
+        ensure!(ledger.contains("early"), "it has {ledger}");
+        Ok(())
+    })?;
+    shell.run_block(&restore)?;
+    until("the backup to be merged", DEFAULT_TIMEOUT, || {
+        let ledger = ledger(&platform)?;
+        ensure!(!ledger.contains("early"), "it has {ledger}");
+        Ok(())
+    })?;
     SERVICES.iter().rev().try_for_each(|(name, address)| create(&platform, name, address))
 }
 

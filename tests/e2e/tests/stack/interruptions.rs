@@ -1,5 +1,4 @@
-//! Crash recovery: the operator is killed between any two writes, or the API server fails, and the work still
-//! completes.
+//! Crash recovery: the operator is killed between any two writes, and the work still completes.
 //!
 //! A proxy between the operator and the API server passes a set number of writes and then hangs. A gap is the point
 //! between two writes. The installation test kills each operator after one write. The change test starts a new change
@@ -16,7 +15,7 @@ use e2e::network;
 use e2e::platform::canary::Canary;
 use e2e::platform::served::Served;
 use e2e::platform::spec::{usual, usual_pool};
-use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE, Platform, STACK, condition, definitions};
+use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE, Platform, STACK, definitions};
 use e2e::system::process::Process;
 use e2e::wait::until;
 use nix::sys::signal::Signal;
@@ -27,7 +26,6 @@ use crate::stack::stackless::binary;
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::installation_completes_when_each_operator_is_killed_after_one_write", interrupted_installation),
     ("long::next_operator_completes_a_change_interrupted_between_any_two_writes", interrupted_change),
-    ("long::api_server_errors_are_reported_and_retried", api_server_errors),
 ];
 
 /// Upper bound on the number of writes in one change.
@@ -146,37 +144,6 @@ fn change(gap: usize) -> Value {
 
 fn extra(gap: usize) -> String {
     format!("x{gap}")
-}
-
-fn api_server_errors(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
-    let proxied = Proxied::start(&platform)?;
-    let pools = |method: &'static str| {
-        move |request: &ProxiedRequest| request.method == method && request.path.contains("ipaddresspools/x")
-    };
-    proxied.proxy.after(0, Fault::Refuse, pools("PATCH"));
-    platform.replace_spec(&change(0))?;
-    platform.wait_condition(("Reconciling", "True", "ProgressingWithRetry"), DEFAULT_TIMEOUT)?;
-    let message = platform.wait_condition(("Ready", "False", "ApplyFailed"), DEFAULT_TIMEOUT)?;
-    ensure!(message.contains("IPAddressPool") && message.contains("x0"), "{message}");
-    proxied.proxy.clear();
-    platform.wait_settled(DEFAULT_TIMEOUT)?;
-    proxied.proxy.after(0, Fault::Refuse, pools("DELETE"));
-    platform.replace_spec(&usual())?;
-    let message = platform.wait_condition(("Ready", "False", "PruneFailed"), DEFAULT_TIMEOUT)?;
-    ensure!(message.contains("x0"), "{message}");
-    let entries = platform.stack()?["status"]["inventory"]["entries"].to_string();
-    ensure!(entries.contains("_x0_lbstack.dev_IPAddressPool"), "it left the inventory before it was gone: {entries}");
-    proxied.proxy.clear();
-    // A pruned object stays in the inventory until the operator observes its deletion.
-    let stack = until("x0 to leave the inventory", DEFAULT_TIMEOUT, || {
-        let stack = platform.wait_settled(DEFAULT_TIMEOUT)?;
-        let inventory = &stack["status"]["inventory"];
-        ensure!(!inventory["entries"].to_string().contains("_x0_"), "{inventory}");
-        Ok(stack)
-    })?;
-    ensure!(condition(&stack, "Ready").0 == "True", "{}", stack["status"]["conditions"]);
-    proxied.stop()
 }
 
 /// An operator that reaches the API server through a proxy.

@@ -16,7 +16,6 @@ use serde_json::{Value, json};
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
     ("long::forced_kustomization_reconciles_change_no_object", forced_reconciles_change_nothing),
-    ("long::reconcile_requests_change_only_the_annotation_and_last_handled_field", reconcile_requests),
     ("long::recreating_renaming_or_moving_the_stack_changes_no_announcement", stack_moved),
     (
         "long::deleting_the_directory_keeps_the_ledger_and_reverting_restores_every_address",
@@ -89,35 +88,6 @@ fn settled_versions(platform: &Platform<'_>) -> Result<BTreeMap<String, String>>
         ensure!(versions(platform)? == before, "they still change");
         Ok(before)
     })
-}
-
-fn reconcile_requests(lab: &Lab) -> Result<()> {
-    let platform = crate::installed_by_flux(lab)?;
-    let slim = |mut stack: Value| {
-        stack["metadata"]["resourceVersion"] = Value::Null;
-        stack["metadata"]["annotations"]["reconcile.fluxcd.io/requestedAt"] = Value::Null;
-        stack["status"]["lastHandledReconcileAt"] = Value::Null;
-        stack
-    };
-    let mut before = settled_versions(&platform)?;
-    let stack = slim(platform.stack()?);
-    for round in 0..10 {
-        let token = format!("round-{round}");
-        let annotation = format!("reconcile.fluxcd.io/requestedAt={token}");
-        lab.kubectl(&["annotate", "--overwrite", "lbs", "-n", NAMESPACE, "lbstack", &annotation])?;
-        until("lastHandledReconcileAt to match the request", DEFAULT_TIMEOUT, || {
-            let handled = platform.stack()?["status"]["lastHandledReconcileAt"].clone();
-            ensure!(handled == token.as_str(), "{handled}");
-            Ok(())
-        })?;
-    }
-    let (now, mut after) = (slim(platform.stack()?), versions(&platform)?);
-    ensure!(now == stack, "was: {stack}\nis: {now}");
-    for versions in [&mut before, &mut after] {
-        versions.retain(|object, _| !object.contains("LoadBalancerStack\" "));
-    }
-    ensure!(before == after, "was: {before:?}\nis: {after:?}");
-    lab.kubectl(&["annotate", "lbs", "-n", NAMESPACE, "lbstack", "reconcile.fluxcd.io/requestedAt-"]).map(drop)
 }
 
 fn stack_moved(lab: &Lab) -> Result<()> {

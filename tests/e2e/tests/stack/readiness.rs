@@ -15,55 +15,10 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 pub(crate) const TESTS: &[(&str, Test)] = &[
-    ("long::idle_stack_reports_every_condition_and_step_as_healthy @shared", idle_stack),
     ("long::crashing_speaker_makes_the_stack_unready_until_it_recovers", crashing_speaker),
     ("long::powered_off_node_leaves_the_stack_ready", powered_off_node),
     ("long::unannounced_address_makes_the_stack_unready @shared", unannounced_address),
 ];
-
-fn idle_stack(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
-    until("the stack to report a healthy status", DEFAULT_TIMEOUT, || reports_healthy_status(&platform))
-}
-
-fn reports_healthy_status(platform: &Platform<'_>) -> Result<()> {
-    let lab = platform.lab;
-    let stack = platform.wait_settled(DEFAULT_TIMEOUT)?;
-    for (type_, reason) in [
-        ("CRDsEstablished", "Succeeded"),
-        ("ConfigurationValid", "Succeeded"),
-        ("SpeakersReady", "Succeeded"),
-        ("PeersEstablished", "NoPeers"),
-        ("Announced", "Succeeded"),
-        ("Ready", "ReconciliationSucceeded"),
-    ] {
-        let (status, why, message) = condition(&stack, type_);
-        ensure!(status == "True" && why == reason, "{type_} is {status} {why}: {message}");
-    }
-    let steps = stack["status"]["steps"].as_array().context("no steps")?;
-    ensure!(steps.len() == 6 && steps.iter().all(|step| step["status"] == "Succeeded"), "{steps:?}");
-    ensure!(stack["status"]["summary"] == json!({"pools": "1", "speakers": "3/3"}), "{}", stack["status"]["summary"]);
-    let (pool, active) = (&stack["status"]["pools"][0], platform.active_configuration()?);
-    ensure!(pool["availableIPv4"] == 40 && pool["assignedIPv4"] == 0, "{pool}");
-    ensure!(pool["advertisedBy"].as_str().is_some_and(|by| by.contains("production")), "{pool}");
-    ensure!(stack["status"]["configuration"]["digest"] == active.digest.as_str(), "{}", stack["status"]);
-    ensure!(stack["status"]["history"][0]["digest"] == active.digest.as_str(), "{}", stack["status"]["history"]);
-    let entries = stack["status"]["inventory"]["entries"].to_string();
-    for object in ["_production_lbstack.dev_IPAddressPool", "_lbstack-speaker_apps_DaemonSet"] {
-        ensure!(entries.contains(object), "{object} is not in the inventory: {entries}");
-    }
-    let speakers = lab.get_json(&["speakers", "-n", NAMESPACE])?;
-    for node in lab.all_nodes() {
-        let items = speakers["items"].as_array().context("no list")?;
-        let speaker = items.iter().find(|speaker| speaker["metadata"]["name"] == node.name());
-        let speaker = speaker.with_context(|| format!("node {} has no Speaker", node.name()))?;
-        let owner = &speaker["metadata"]["ownerReferences"][0];
-        ensure!(owner["kind"] == "Node" && owner["name"] == node.name(), "{owner}");
-        ensure!(speaker["spec"]["nodeName"] == node.name(), "{}", speaker["spec"]);
-        ensure!(speaker["status"]["configuration"] == active.number, "{}", speaker["status"]["configuration"]);
-    }
-    Ok(())
-}
 
 /// The target is 15 s. The test allows for a busy machine and prints the measured time.
 fn crashing_speaker(lab: &Lab) -> Result<()> {

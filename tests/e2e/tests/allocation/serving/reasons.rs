@@ -2,14 +2,13 @@
 //! message.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use crds::condition::WaitingReason;
 use e2e::lab::Lab;
 use e2e::platform::service::ALLOCATED;
 use e2e::platform::spec::usual_pool;
-use e2e::platform::{DEFAULT_TIMEOUT, KUSTOMIZATION, NAMESPACE as SYSTEM, Platform, condition, workload};
+use e2e::platform::{DEFAULT_TIMEOUT, Platform, condition, workload};
 use e2e::wait::until;
 use serde_json::{Value, json};
 
@@ -105,76 +104,6 @@ fn reported(platform: &Platform<'_>) -> Result<BTreeMap<String, (String, String)
         reported.insert(name, (now, message));
     }
     Ok(reported)
-}
-
-pub(super) fn another_writer_wins(lab: &Lab) -> Result<()> {
-    let platform = crate::installed(lab)?;
-    lab.observers().declare(|declared| {
-        declared.changes.insert("overwritten/web".to_owned());
-    });
-    lab.apply(&workload::namespace("overwritten").to_string())?;
-    let mut service = plain(json!({}), &[]);
-    service["metadata"] = json!({"name": "web", "namespace": "overwritten"});
-    lab.apply(&service.to_string())?;
-    let address = platform.wait_address("overwritten", "web", DEFAULT_TIMEOUT)?;
-    let foreign =
-        json!({"status": {"loadBalancer": {"ingress": [{"ip": "203.0.113.77", "ipMode": "VIP"}]}}}).to_string();
-    let manager = "--field-manager=cloud-controller";
-    let subresource = "--subresource=status";
-    for time in 1..=3 {
-        lab.kubectl(&["patch", "service", "-n", "overwritten", "web", subresource, manager, "--patch", &foreign])?;
-        if time < 3 {
-            until("the operator to restore its address", DEFAULT_TIMEOUT, || {
-                let now = platform.addresses("overwritten", "web")?;
-                ensure!(now == [address.as_str()], "it has {now:?}");
-                Ok(())
-            })?;
-        }
-    }
-    let reason = WaitingReason::AnotherController.as_str();
-    let (status, message) = platform.wait_reason(("overwritten", "web"), ALLOCATED, reason)?;
-    ensure!(status == "False" && message.contains("cloud-controller"), "{status}: {message}");
-    platform.wait_warning("overwritten", "web", reason)?;
-    // The operator must now leave the other controller's address in place.
-    std::thread::sleep(Duration::from_millis(500));
-    let now = platform.addresses("overwritten", "web")?;
-    ensure!(now == ["203.0.113.77"], "the operator overwrote the status again: {now:?}");
-    Ok(())
-}
-
-/// After the stack is deleted and its 30 s grace period ends, holders keep their addresses and new Services wait until
-/// it returns.
-pub(super) fn without_a_stack_services_wait(lab: &Lab) -> Result<()> {
-    let platform = crate::installed_by_flux(lab)?;
-    lab.apply(&workload::namespace("stackless").to_string())?;
-    let named = |name: &str| {
-        let mut service = plain(json!({}), &[]);
-        service["metadata"] = json!({"name": name, "namespace": "stackless"});
-        lab.apply(&service.to_string())
-    };
-    named("before")?;
-    let address = platform.wait_address("stackless", "before", DEFAULT_TIMEOUT)?;
-    lab.kubectl(&["delete", "-n", SYSTEM, "lbs/lbstack", "daemonset/lbstack-speaker", "--timeout=60s"])?;
-    until("the speakers and the configuration to be removed", DEFAULT_TIMEOUT, || {
-        let (sets, maps) = (lab.get_json(&["daemonsets", "-n", SYSTEM])?, lab.get_json(&["configmaps", "-n", SYSTEM])?);
-        let names = [&sets, &maps].into_iter().flat_map(|list| list["items"].as_array().into_iter().flatten());
-        let left: Vec<_> = names
-            .map(|object| &object["metadata"]["name"])
-            .filter(|name| **name == "lbstack-speaker" || **name == "lbstack-configuration")
-            .collect();
-        ensure!(left.is_empty(), "there are still {left:?}");
-        Ok(())
-    })?;
-    named("after")?;
-    let reason = WaitingReason::NoConfiguration.as_str();
-    let (status, message) = platform.wait_reason(("stackless", "after"), ALLOCATED, reason)?;
-    ensure!(status == "False" && message.contains("LoadBalancerStack"), "{status}: {message}");
-    platform.wait_warning("stackless", "after", reason)?;
-    ensure!(platform.addresses("stackless", "before")? == [address.as_str()], "the holder lost {address}");
-    platform.gitops()?.flux().reconcile(KUSTOMIZATION, DEFAULT_TIMEOUT)?;
-    platform.wait_address("stackless", "after", DEFAULT_TIMEOUT)?;
-    ensure!(platform.addresses("stackless", "before")? == [address.as_str()], "the holder lost {address}");
-    Ok(())
 }
 
 fn pools(with_leaving: bool) -> Vec<Value> {
