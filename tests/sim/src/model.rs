@@ -76,7 +76,7 @@ macro_rules! trace {
 pub(crate) use trace;
 
 impl Cluster {
-    /// The time of day. The run begins one day after the Unix epoch, which the stored conditions have as their time.
+    /// The time of day. The run begins one day after the Unix epoch, at which the Services have got their addresses.
     pub(crate) fn wall_time(&self) -> k8s_openapi::jiff::Timestamp {
         k8s_openapi::jiff::Timestamp::UNIX_EPOCH + (std::time::Duration::from_secs(86_400) + (self.now - self.epoch))
     }

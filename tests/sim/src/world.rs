@@ -14,8 +14,7 @@ use crate::Random;
 use crate::layout::{Layout, Protections};
 use crate::lbstack::defect;
 use crate::lbstack::gossip::GossipClock;
-use crate::lbstack::operator::Operators;
-use crate::lbstack::operator::install::install;
+use crate::lbstack::operator::{Operators, install};
 use crate::lbstack::speaker::{Process, Surroundings};
 use crate::lbstack::watches::Watches;
 use crate::model::api::{Api, Key, NodeObject, Reach};
@@ -57,25 +56,18 @@ impl World {
     pub(crate) fn new(layout: &Layout, protections: Protections, seed: u64) -> Self {
         // Some decisions subtract from the time, which must not pass the start of this machine's clock.
         let now = Instant::now() + Duration::from_hours(24);
-        let stack = layout.stack(protections);
-        let installed = install(layout, &stack, now);
-
-        let numbers = 0..installed.services.len();
+        let services = install::services(layout);
+        let numbers = 0..services.len();
         let api = Api {
             conditions: numbers.clone().map(|_| Default::default()).collect(),
-            written: numbers
-                .flat_map(|number| [Key::Service(number), Key::Slice(number)])
-                .chain([Key::Configuration])
-                .collect(),
-            stack: Rc::new(stack),
-            configuration: installed.configuration,
+            written: numbers.map(Key::Slice).collect(),
+            stack: Rc::new(layout.stack(protections)),
             ..Api::default()
         };
-        let on_link = installed.services.iter().filter(|service| !service.is_routed).map(|service| service.socket.ip());
-        let cluster = Cluster {
+        let mut cluster = Cluster {
             layout: layout.clone(),
-            neighbors: Neighbors::new(on_link, now),
-            services: installed.services,
+            neighbors: Neighbors::new(std::iter::empty(), now),
+            services,
             nodes: Vec::new(),
             pods: BTreeMap::new(),
             api,
@@ -89,13 +81,16 @@ impl World {
             starts: Vec::new(),
             defect: None,
         };
+        let operators = Operators::install(&mut cluster);
+        let on_link = cluster.services.iter().filter(|service| !service.is_routed).map(|service| service.socket.ip());
+        cluster.neighbors = Neighbors::new(on_link, now);
 
         let mut world = Self {
             cluster,
             controllers: ControllerManager::new(),
             clients: Clients::default(),
             network: Network::new(Random::seed_from_u64(seed), layout.is_lossy, now),
-            operators: Operators::new(installed.holdings),
+            operators,
             gossip_clock: GossipClock::new(now),
             speakers: Vec::new(),
             watches: Watches::default(),

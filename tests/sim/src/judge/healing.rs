@@ -1,8 +1,8 @@
 //! What a healthy cluster looks like.
 
-use std::rc::Rc;
 use std::time::Duration;
 
+use crds::condition::{self, ConditionType};
 use crds::speaker::{KubeProxyHealth, MemberRecord, SessionState};
 
 use super::new_connections::can_serve;
@@ -20,7 +20,7 @@ pub(crate) fn problem(world: &World) -> Option<String> {
     let (Some(leader), Some(_)) = (world.operators.leader(cluster.now), world.controllers.leads_since) else {
         return Some("the control plane has no leader".to_owned());
     };
-    if !Rc::ptr_eq(&leader.accepted, &api.stack) {
+    if api.is_stack_pending {
         return Some("the stack is held back".to_owned());
     }
     if let Some(node) = api.taken_out.nodes.iter().find(|name| api.nodes.contains_key(&node::named(name))) {
@@ -94,12 +94,20 @@ pub(crate) fn problem(world: &World) -> Option<String> {
             }
         }
     }
-    leader
-        .holdings
-        .warnings
-        .iter()
-        .find(|warning| !is_lasting(&warning.reason))
-        .map(|warning| format!("the stack has the warning {}", warning.reason))
+
+    let Some(holdings) = leader.holdings() else { return Some("the operator has not read the cluster".to_owned()) };
+    if let Some(warning) = holdings.warnings.iter().find(|warning| !is_lasting(&warning.reason)) {
+        return Some(format!("the stack has the warning {}", warning.reason));
+    }
+    unready_stack(cluster)
+}
+
+fn unready_stack(cluster: &Cluster) -> Option<String> {
+    match condition::get(&cluster.api.stack_conditions, ConditionType::Ready) {
+        Some(ready) if ready.status == "True" => None,
+        Some(ready) => Some(format!("the stack is not Ready: {}", ready.message)),
+        None => Some("the stack has no status".to_owned()),
+    }
 }
 
 /// A node that should route a `Local` Service: it is not cordoned, and has a ready pod of each Service of the address.

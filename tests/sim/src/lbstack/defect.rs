@@ -11,6 +11,7 @@ use speaker_core::node_rules::{Action, Chain, Table};
 use speaker_core::speaker::{Output, resets};
 
 use crate::model::Cluster;
+use crate::model::api::Key;
 use crate::model::node::{self, NodeId};
 use crate::model::pod::{APPLICATION, Pod};
 
@@ -112,7 +113,10 @@ pub(super) fn change_peer(peer: Peer, node: NodeId, cluster: &Cluster) -> Option
 pub(crate) fn change_objects(cluster: &mut Cluster) {
     let api = &mut cluster.api;
     match cluster.defect {
-        Some(Defect::Preemption) => api.configuration.content.speakers.addresses_stay = false,
+        Some(Defect::Preemption) if api.configuration.content.speakers.addresses_stay => {
+            api.configuration.content.speakers.addresses_stay = false;
+            api.written.push(Key::Configuration);
+        }
         Some(Defect::MarkingOfWorkingPods) if cluster.pods.values().any(|pod| pod.status.is_marked) => {
             for pod in cluster.pods.values_mut().filter(|pod| pod.workload == APPLICATION) {
                 pod.status.is_marked = true;

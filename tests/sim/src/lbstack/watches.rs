@@ -14,6 +14,8 @@ use crate::model::{Cluster, node};
 pub(crate) struct Watches {
     /// Counts all writes.
     pub(super) version: u64,
+    /// The latest write of each object.
+    written: BTreeMap<Key, u64>,
     pub(super) operator_cache: dead_pods::Cluster,
     /// The latest write that speakers see.
     pub(super) speaker_version: u64,
@@ -30,6 +32,7 @@ impl Watches {
     pub(crate) fn read_writes(&mut self, cluster: &mut Cluster) {
         for key in std::mem::take(&mut cluster.api.written) {
             self.version += 1;
+            self.written.insert(key, self.version);
             if let Key::Speaker(id) = key
                 && let Some(status) = cluster.api.speakers.get(&id)
             {
@@ -42,6 +45,12 @@ impl Watches {
             self.speaker_version = self.version;
             self.read(key, cluster);
         }
+    }
+
+    pub(super) fn written_since(&self, version: u64) -> impl Iterator<Item = Key> {
+        // Most ticks have no write, and need no scan.
+        let objects = if version < self.version { self.written.iter() } else { Default::default() };
+        objects.filter(move |(_, written)| **written > version).map(|(key, _)| *key)
     }
 
     /// The latest event of each object, with whether that is a deletion.

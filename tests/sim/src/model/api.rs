@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crds::SpeakerStatus;
+use crds::condition::{self, ConditionType};
 use crds::configuration::{Configuration, TakenOut, Turns};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde_json::Value;
@@ -35,10 +36,10 @@ pub(crate) struct Api {
     pub(crate) stack: Rc<Value>,
     /// The user would approve the stack if `requireApproval` asked for that.
     pub(crate) is_stack_approved: bool,
-    /// No operator has made a configuration from the last commit yet.
+    /// The operator has not seen the last commit yet, or holds it back.
     pub(crate) is_stack_pending: bool,
-    /// The only field of the speakers' DaemonSet that a commit changes.
-    pub(crate) speaker_tolerations: Value,
+    pub(crate) stack_conditions: Vec<Condition>,
+    pub(crate) daemon_set: DaemonSet,
     pub(crate) configuration: Configuration,
     pub(crate) turns: Turns,
     pub(crate) taken_out: TakenOut,
@@ -80,8 +81,36 @@ pub(crate) struct NodeObject {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ServiceConditions {
+    pub(crate) allocated: Option<Condition>,
     pub(crate) announced: Option<Condition>,
     pub(crate) reachable: Option<Condition>,
+}
+
+impl From<&[Condition]> for ServiceConditions {
+    fn from(conditions: &[Condition]) -> Self {
+        let get = |type_| condition::get(conditions, type_).cloned();
+        Self {
+            allocated: get(ConditionType::ServiceAllocated),
+            announced: get(ConditionType::ServiceAnnounced),
+            reachable: get(ConditionType::ServiceReachable),
+        }
+    }
+}
+
+/// The speakers' DaemonSet.
+#[derive(Default)]
+pub(crate) struct DaemonSet {
+    pub(crate) generation: i64,
+    pub(crate) template: Value,
+    pub(crate) status: DaemonSetStatus,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct DaemonSetStatus {
+    pub(crate) observed_generation: i64,
+    pub(crate) desired: usize,
+    /// The nodes whose oldest pod has the latest template.
+    pub(crate) updated: usize,
 }
 
 impl Api {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::api::{Lease, Reach};
+use super::api::{DaemonSetStatus, Lease, Reach};
 use super::node::{self, NodeId};
 use super::pod::{Endpoint, Pod, PodId, PodStatus, Workload};
 use super::{Cluster, trace};
@@ -38,6 +38,7 @@ impl ControllerManager {
         }
         self.reconciled_version = cluster.api.workload_version;
         self.reconcile_speakers(cluster);
+        cluster.api.daemon_set.status = daemon_set_status(cluster);
         write_endpoints(cluster, Workload::Speaker);
         for (workload, replicas) in deployments(cluster) {
             self.reconcile_deployment(cluster, workload, replicas);
@@ -149,6 +150,18 @@ impl Cluster {
 
 fn revision(cluster: &Cluster, workload: Workload) -> u32 {
     cluster.api.revisions.get(&workload).copied().unwrap_or(0)
+}
+
+fn daemon_set_status(cluster: &Cluster) -> DaemonSetStatus {
+    let is_updated = |node: &&NodeId| {
+        let oldest = cluster.pods_of(Workload::Speaker).find(|pod| pod.node == **node && !pod.is_deleted);
+        oldest.is_some_and(|pod| pod.revision == revision(cluster, Workload::Speaker))
+    };
+    DaemonSetStatus {
+        observed_generation: cluster.api.daemon_set.generation,
+        desired: cluster.api.nodes.len(),
+        updated: cluster.api.nodes.keys().filter(is_updated).count(),
+    }
 }
 
 fn deployments(cluster: &Cluster) -> Vec<(Workload, usize)> {

@@ -59,8 +59,7 @@ impl Cluster {
     fn service_object(&self, number: usize) -> Value {
         let service = &self.services[number];
         let written = &self.api.conditions[number];
-        let mut conditions = vec![json!({"type": "lbstack.dev/Allocated", "status": "True"})];
-        conditions.extend(written.announced.iter().chain(&written.reachable).map(|condition| json!(condition)));
+        let conditions = Vec::from_iter(written.allocated.iter().chain(&written.announced).chain(&written.reachable));
 
         let mut object = manifest(service);
         if service.is_local {
@@ -98,6 +97,8 @@ impl Cluster {
 /// A Service without its status.
 pub(crate) fn manifest(service: &Service) -> Value {
     json!({
+        "apiVersion": "v1",
+        "kind": "Service",
         "metadata": {"name": service.name, "namespace": service.namespace},
         "spec": {
             "type": "LoadBalancer",

@@ -8,7 +8,7 @@ use steps::{OVERLOAD_LENGTH, Operation, Place, edits};
 
 use super::Run;
 use crate::judge::Finding;
-use crate::model::api::{Key, Reach};
+use crate::model::api::Reach;
 use crate::model::node::{self, NodeId};
 use crate::model::pod::{APPLICATION, Workload};
 use crate::model::{Cluster, trace};
@@ -80,10 +80,9 @@ impl Run {
 
     fn commit(&mut self, stack: Value, is_approved: bool) -> Result<(), Finding> {
         self.kubectl(|cluster| {
+            cluster.api.is_stack_pending |= *cluster.api.stack != stack;
             cluster.api.stack = Rc::new(stack);
             cluster.api.is_stack_approved = is_approved;
-            cluster.api.is_stack_pending = true;
-            cluster.api.written.push(Key::Configuration);
         })
     }
 

@@ -1,36 +1,45 @@
-//! The first reconcile: turns the stack into a configuration, and allocates the addresses.
+//! The day before a run: the operator turns the stack into a configuration, and allocates the addresses.
 
 use std::net::Ipv4Addr;
-use std::time::Instant;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
-use crds::Configuration;
-use crds::names::{annotation, object};
+use crds::names::{annotation, label, object};
 use k8s_openapi::jiff::Timestamp;
-use operator_core::address::input::view::ServiceView;
-use operator_core::address::{Holdings, ServiceFacts, ServiceKey};
-use operator_core::simulation::{Commit, Inputs, Simulation};
-use operator_core::stack::input::manifests::Stack;
+use operator_core::memory::{Leader, Store};
+use operator_core::operator::Setup;
+use operator_core::stack::children::api_server::KUBERNETES;
+use operator_core::time::Now;
 use serde_json::{Value, json};
 
+use super::storage::Storage;
 use crate::layout::{Exposure, Layout, NAMESPACE};
-use crate::model::Service;
 use crate::model::objects::{APPLICATION_NAMESPACE, manifest};
 use crate::model::pod::Workload;
+use crate::model::{Cluster, Service, node};
 
-pub(crate) struct Installation {
-    pub(crate) configuration: Configuration,
-    pub(crate) services: Vec<Service>,
-    pub(crate) holdings: Holdings,
-}
+/// No speaker runs yet, so the operator allocates once it has waited a minute for their reports.
+const STEP: Duration = Duration::from_secs(30);
+const MAX_STEPS: u32 = 10;
 
-pub(crate) fn install(layout: &Layout, stack: &Value, now: Instant) -> Installation {
+/// A cluster in which the operator has created its CRDs. That is slow, so all runs start from one.
+static WITHOUT_STACK: LazyLock<Store> = LazyLock::new(|| {
+    let mut store = Store::installed(NAMESPACE, Timestamp::UNIX_EPOCH);
+    for name in [APPLICATION_NAMESPACE, NAMESPACE] {
+        store.apply(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}));
+    }
+    let now = Now { instant: Instant::now(), wall: Timestamp::UNIX_EPOCH };
+    Leader::start(Setup::new(NAMESPACE), now).run(&mut store, now);
+    store
+});
+
+/// The Services of a cluster, without their addresses.
+pub(crate) fn services(layout: &Layout) -> Vec<Service> {
     let mut services = Vec::new();
-    let mut commit = Commit { stack: Some(Stack::read(stack)), ..Commit::default() };
-    commit.namespaces = [APPLICATION_NAMESPACE, NAMESPACE].map(|name| (name.to_owned(), Default::default())).into();
     for (number, application) in layout.applications.iter().enumerate() {
         for exposure in &application.services {
             let port = if exposure.is_shared { 100 + services.len() as u16 } else { 80 };
-            let service = Service {
+            services.push(Service {
                 namespace: APPLICATION_NAMESPACE,
                 name: format!("{exposure}-{}", services.len()),
                 socket: (Ipv4Addr::UNSPECIFIED, port).into(),
@@ -38,9 +47,7 @@ pub(crate) fn install(layout: &Layout, stack: &Value, now: Instant) -> Installat
                 is_routed: exposure.is_routed,
                 is_local: exposure.is_local,
                 is_udp: exposure.is_udp,
-            };
-            commit.services.push(request(&service, *exposure));
-            services.push(service);
+            });
         }
     }
     if layout.has_api_address {
@@ -54,19 +61,34 @@ pub(crate) fn install(layout: &Layout, stack: &Value, now: Instant) -> Installat
             is_udp: false,
         });
     }
-
-    let mut operator = Simulation::new(Inputs::default(), now, Timestamp::UNIX_EPOCH);
-    let decision = operator.apply(commit);
-    assert!(decision.evaluation.errors.is_empty(), "the stack is refused: {:?}", decision.evaluation.errors);
-    for service in &mut services {
-        let outcome = &decision.services[&ServiceKey::new(service.namespace, &service.name)];
-        assert!(!outcome.addresses.is_empty(), "{} gets no address: {:?}", service.name, outcome.allocation);
-        service.socket.set_ip(outcome.addresses[0]);
-    }
-    Installation { configuration: decision.configuration.unwrap_or_default(), services, holdings: operator.holdings() }
+    services
 }
 
-fn request(service: &Service, exposure: Exposure) -> ServiceFacts {
+/// Commits the stack and the Services, and runs an operator until each Service has its address.
+pub(super) fn install(cluster: &mut Cluster) -> Storage {
+    let mut storage = Storage::new(WITHOUT_STACK.clone());
+    storage.store.apply(api_servers(&cluster.layout));
+    let exposures = cluster.layout.applications.iter().flat_map(|application| &application.services);
+    for (service, exposure) in cluster.services.iter().zip(exposures) {
+        storage.store.apply(request(service, *exposure));
+    }
+    storage.copy_from(cluster, std::iter::empty());
+
+    let mut now = Now { instant: cluster.now, wall: Timestamp::UNIX_EPOCH };
+    let mut leader = Leader::start(Setup::new(NAMESPACE), now);
+    for _ in 0..MAX_STEPS {
+        let version = storage.store.version();
+        leader.run(&mut storage.store, now);
+        storage.copy_to(cluster, version);
+        if cluster.services.iter().all(|service| !service.socket.ip().is_unspecified()) {
+            return storage;
+        }
+        now = now + STEP;
+    }
+    panic!("a Service gets no address: {:?}, {:?}", cluster.api.stack_conditions, cluster.api.conditions);
+}
+
+fn request(service: &Service, exposure: Exposure) -> Value {
     let mut object = manifest(service);
     let annotations = &mut object["metadata"]["annotations"];
     annotations[annotation::ADDRESS_POOL] = json!(exposure.pool());
@@ -74,5 +96,18 @@ fn request(service: &Service, exposure: Exposure) -> ServiceFacts {
         let key = if exposure.is_local { service.workload.target_port() } else { 0 };
         annotations[annotation::ALLOW_SHARED_IP] = json!(key.to_string());
     }
-    serde_json::from_value::<ServiceView>(object).expect("the model writes valid objects").facts()
+    object
+}
+
+/// The EndpointSlice of `default/kubernetes`.
+fn api_servers(layout: &Layout) -> Value {
+    let endpoints = (0..layout.size.servers.into()).map(|id| json!({"addresses": [node::address(id)]}));
+    json!({
+        "apiVersion": "discovery.k8s.io/v1",
+        "kind": "EndpointSlice",
+        "metadata": {"name": KUBERNETES, "namespace": "default", "labels": {label::SERVICE_NAME: KUBERNETES}},
+        "addressType": "IPv4",
+        "ports": [{"name": object::API_SERVER_PORT, "port": Workload::ApiServer.target_port()}],
+        "endpoints": Value::from_iter(endpoints),
+    })
 }
