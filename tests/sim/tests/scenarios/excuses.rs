@@ -48,7 +48,7 @@ const SCENARIOS: &[(Excuse, u64, &str, &str)] = &[
         "overload:0+firewall:1@4420",
     ),
     (Excuse::FirewallUnprobed, 224, "nodes:3 servers:1 recommended routed-local:3", "overload:0+flush:0@2359"),
-    (Excuse::TwoAnnouncers, 437, "nodes:3 servers:1 recommended lossy lan-local:2", "roll-application+flush:0@2975"),
+    (Excuse::TwoAnnouncers, 491, "nodes:3 servers:1 recommended lossy lan-local:2", "roll-application+flush:0@0"),
     (
         Excuse::HostNetworkAnswers,
         314,
