@@ -32,7 +32,10 @@ use crate::node_rules::warnings::LimitWarnings;
 use crate::reachability;
 use crate::status::schedule::{self, Parts, Schedule, Timing};
 
-/// A speaker on a node with one interface.
+/// The loopback interface has the index 1.
+const FIRST_INDEX: u32 = 2;
+
+/// A speaker whose peers need no password.
 pub struct OfflineSpeaker {
     node: NodeName,
     /// The start, at which this speaker's wall clock shows 1970.
@@ -40,7 +43,7 @@ pub struct OfflineSpeaker {
     core: Speaker,
     watches: Watches,
     snapshot: Option<Snapshot>,
-    links: [Link; 1],
+    links: Vec<Link>,
     data_path: DataPath,
     membership: MembershipState,
 
@@ -60,7 +63,7 @@ pub struct OfflineSpeaker {
 
 impl OfflineSpeaker {
     /// A speaker that has not listed any object yet.
-    pub fn new(setup: Setup, interface: &Interface, data_path: DataPath, now: Instant) -> Self {
+    pub fn new(setup: Setup, interfaces: &[Interface], data_path: DataPath, now: Instant) -> Self {
         let node = setup.node.clone();
         let sessions = watch::Sender::default();
         let (desired, peers) = watch::channel(None);
@@ -73,7 +76,7 @@ impl OfflineSpeaker {
             epoch: now,
             core: Speaker::new(setup, now),
             snapshot: None,
-            links: [link(interface)],
+            links: interfaces.iter().zip(FIRST_INDEX..).map(|(interface, index)| link(interface, index)).collect(),
             data_path,
             membership: MembershipState::default(),
             advertiser: Advertiser::new(node.clone(), sessions.subscribe(), outputs, no_passwords),
@@ -106,7 +109,7 @@ impl OfflineSpeaker {
         self.read_watches(now);
     }
 
-    /// Takes the state of the interface, and returns whether it has changed.
+    /// Takes the carrier of the first interface, and returns whether it has changed.
     pub fn handle_carrier(&mut self, carrier: bool, now: Instant) -> bool {
         let has_changed = std::mem::replace(&mut self.links[0].carrier, carrier) != carrier;
         if has_changed {
@@ -115,12 +118,25 @@ impl OfflineSpeaker {
         has_changed
     }
 
-    /// Takes the state of the only BGP session.
-    pub fn handle_session(&mut self, session: &Session, now: Instant) {
-        let reports = vec![SessionReport::new(session, report::status(session))];
+    /// Takes an `ip link set up` or `down` of the interface at this position.
+    pub fn handle_link(&mut self, position: usize, is_up: bool, now: Instant) {
+        let link = &mut self.links[position];
+        (link.can_answer, link.carrier) = (is_up, is_up);
+        self.observe(now);
+    }
+
+    /// Takes the state of all BGP sessions, in the order of their peers' names.
+    pub fn handle_sessions<'a>(&mut self, sessions: impl IntoIterator<Item = &'a Session>, now: Instant) {
+        let mut reports = Vec::new();
+        let mut any_is_established = false;
+        for session in sessions {
+            reports.push(SessionReport::new(session, report::status(session)));
+            any_is_established |= session.state() == State::Established;
+        }
+
         if *self.sessions.borrow() != reports {
             self.sessions.send_replace(reports);
-            self.core.handle_input(Input::Sessions { any_is_established: session.state() == State::Established }, now);
+            self.core.handle_input(Input::Sessions { any_is_established }, now);
         }
     }
 
@@ -177,6 +193,11 @@ impl OfflineSpeaker {
     /// Takes a write of this node's status by somebody else.
     pub fn handle_foreign_status(&mut self, now: Instant) {
         self.status_due = Some(now);
+    }
+
+    /// When to call [`OfflineSpeaker::poll_status`] for a write that has been put off.
+    pub fn status_timeout(&self, now: Instant) -> Option<Instant> {
+        self.status_due.filter(|due| now < *due)
     }
 
     /// The status that replaces the stored one, if a write is due.
@@ -243,10 +264,10 @@ fn replace<T: PartialEq>(place: &mut T, value: T) -> bool {
     std::mem::replace(place, value) != *place
 }
 
-fn link(interface: &Interface) -> Link {
+fn link(interface: &Interface, index: u32) -> Link {
     Link {
         name: interface.name.to_string(),
-        index: 2,
+        index,
         mac: interface.mac,
         mtu: 1_500,
         can_answer: true,

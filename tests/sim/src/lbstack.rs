@@ -3,10 +3,10 @@
 mod checks;
 pub(crate) mod defect;
 pub(crate) mod gossip;
-mod layer2;
+pub(crate) mod layer2;
 mod marker;
 pub(crate) mod operator;
 mod session;
-mod shutdown;
+pub(crate) mod shutdown;
 pub(crate) mod speaker;
 pub(crate) mod watches;

@@ -1,5 +1,7 @@
 //! Builds snapshots from objects that the caller supplies, in place of the watches.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 use serde_json::Value;
 use speaker_core::view::NodeName;
@@ -59,20 +61,24 @@ impl Object {
 }
 
 /// The events before the first snapshot count as the lists.
-pub(crate) struct Watches(Cluster);
+pub(crate) struct Watches {
+    cluster: Cluster,
+    /// By namespace and name. A selector with a new label needs a relist.
+    services: BTreeMap<[Option<String>; 2], ServiceObject>,
+}
 
 impl Watches {
     pub(crate) fn new(node: NodeName, stores_pods: bool) -> Self {
         let mut cluster = Cluster::new(node);
         cluster.stores_pods = stores_pods;
         ServiceObject::begin(&mut cluster);
-        Self(cluster)
+        Self { cluster, services: BTreeMap::new() }
     }
 
     pub(crate) fn handle_event(&mut self, object: Object, is_deleted: bool, now: Instant) {
         match object.0 {
             Decoded::Speaker(SpeakerObject { metadata, status })
-                if metadata.name.as_deref() == Some(self.0.node.as_str()) =>
+                if metadata.name.as_deref() == Some(self.cluster.node.as_str()) =>
             {
                 self.store(OwnSpeaker { metadata, status }, is_deleted, now);
             }
@@ -81,30 +87,44 @@ impl Watches {
             Decoded::Node(object) => self.store(object, is_deleted, now),
             Decoded::SpeakerPods(object) => self.store(object, is_deleted, now),
             Decoded::Slice(object) => self.store(object, is_deleted, now),
-            Decoded::Service(object) => self.store(object, is_deleted, now),
-        }
-    }
-
-    pub(crate) fn finish_lists(&mut self, now: Instant) {
-        if !self.0.progress.all_synced() {
-            ServiceObject::finish(&mut self.0, now);
-            for watch in Watch::ALL {
-                self.0.progress.synced(watch);
+            Decoded::Service(object) => {
+                let key = [object.metadata.namespace.clone(), object.metadata.name.clone()];
+                if is_deleted {
+                    self.services.remove(&key);
+                } else {
+                    self.services.insert(key, object.clone());
+                }
+                self.store(object, is_deleted, now);
             }
         }
     }
 
+    pub(crate) fn finish_lists(&mut self, now: Instant) {
+        if !self.cluster.progress.all_synced() {
+            ServiceObject::finish(&mut self.cluster, now);
+            for watch in Watch::ALL {
+                self.cluster.progress.synced(watch);
+            }
+        }
+
+        if self.cluster.take_relist_of_services() {
+            ServiceObject::begin(&mut self.cluster);
+            self.services.values().for_each(|service| service.clone().apply(&mut self.cluster, now));
+            ServiceObject::finish(&mut self.cluster, now);
+        }
+    }
+
     pub(crate) fn handle_failure(&mut self, now: Instant) {
-        self.0.progress.fails(Watch::Services, now);
-        self.0.changed(now);
+        self.cluster.progress.fails(Watch::Services, now);
+        self.cluster.changed(now);
     }
 
     /// Returns `None` if nothing has changed.
     pub(crate) fn snapshot(&mut self) -> Option<Snapshot> {
-        self.0.should_publish().then(|| self.0.snapshot())
+        self.cluster.should_publish().then(|| self.cluster.snapshot())
     }
 
     fn store(&mut self, object: impl Watched, is_deleted: bool, now: Instant) {
-        if is_deleted { object.delete(&mut self.0, now) } else { object.apply(&mut self.0, now) }
+        if is_deleted { object.delete(&mut self.cluster, now) } else { object.apply(&mut self.cluster, now) }
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rand::RngExt as _;
+use speaker::offline::OfflineSpeaker;
 use speaker_core::membership::crypto::{BootId, Key, Keyring};
 use speaker_core::membership::gossip::ClusterId;
 use speaker_core::membership::message::Incarnation;
@@ -20,9 +21,9 @@ use crate::model::node::{self, NodeId};
 use crate::model::trace;
 use crate::network::Message;
 
-const PORT: u16 = 7_945;
+pub(crate) const PORT: u16 = 7_945;
 /// How long the clock runs after a new input or a changed snapshot.
-const AFTER_CHANGE: Duration = Duration::from_secs(2);
+pub(crate) const AFTER_CHANGE: Duration = Duration::from_secs(2);
 /// The same after a member has fallen silent, which SWIM and an isolated node notice late.
 pub(crate) const AFTER_SILENCE: Duration = Duration::from_secs(15);
 
@@ -42,7 +43,7 @@ impl GossipClock {
         self.runs_until = self.runs_until.max(now + time);
     }
 
-    fn read(&self, now: Instant) -> Instant {
+    pub(crate) fn read(&self, now: Instant) -> Instant {
         now.min(self.runs_until) - self.lag
     }
 
@@ -53,7 +54,7 @@ impl GossipClock {
 }
 
 #[derive(Default)]
-pub(super) struct Gossip {
+pub(crate) struct Gossip {
     machine: Option<Membership>,
     due: Option<Instant>,
     published: Option<Arc<MembershipSnapshot>>,
@@ -61,12 +62,8 @@ pub(super) struct Gossip {
 }
 
 impl Process {
-    fn is_in_hold_down(&self) -> bool {
-        self.gossip.published.as_ref().is_some_and(|snapshot| snapshot.is_in_hold_down())
-    }
-
     pub(crate) fn gossip_timeout(&self, clock: &GossipClock) -> Option<Instant> {
-        clock.when(self.gossip.due?)
+        self.gossip.poll_timeout(clock)
     }
 
     pub(crate) fn handle_gossip_timeout(&mut self, around: &mut Surroundings<'_>) {
@@ -87,7 +84,7 @@ impl Process {
         }
 
         around.gossip_clock.run_for(AFTER_CHANGE, around.cluster.now);
-        if self.gossip.med.is_none() {
+        if !self.gossip.has_started() {
             self.start_gossip(around);
         }
         let counter = self.gossip.med_counter();
@@ -103,7 +100,6 @@ impl Process {
     fn start_gossip(&mut self, around: &mut Surroundings<'_>) {
         let now = around.cluster.now;
         let mut previous = None;
-        let mut counter = MedCounter::default();
         // Only one speaker of a node has the port, even if both start together.
         if let Some(old) = &mut around.predecessor {
             old.is_superseded = true;
@@ -112,24 +108,13 @@ impl Process {
             && let Some(machine) = old.gossip.stop()
         {
             previous = Some(machine.incarnation());
-            counter = old.gossip.med_counter();
+            self.gossip.med = old.gossip.med;
             let inheritance = Inheritance { addresses: old.owned.to_vec().into(), history: old.history.clone() };
             self.speaker.handle_input(Input::Inherited(inheritance), now);
         }
 
-        let seed: u64 = around.network.random.random();
-        let boot = BootId::new(seed | 1).expect("an odd number is not zero");
-        let start = Start {
-            node: node::name(self.node).into(),
-            boot,
-            incarnation: Incarnation::at_start(1 + (now - around.cluster.epoch).as_secs(), previous),
-            address: socket(self.node),
-            cluster: ClusterId(1),
-            seed,
-        };
-        let keyring = Keyring::new(vec![Key::parse(&[7; 32]).expect("it has 32 bytes")]).expect("it has a key");
-        self.gossip.machine = Some(Membership::new(start, keyring, around.gossip_clock.read(now)));
-        self.gossip.med = Some(MedState::Learning(counter));
+        let incarnation = Incarnation::at_start(1 + (now - around.cluster.epoch).as_secs(), previous);
+        self.gossip.start(self.node, incarnation, around.network.random.random(), around.gossip_clock.read(now));
     }
 
     /// Returns whether the speaker has got an input.
@@ -139,68 +124,107 @@ impl Process {
         event: impl FnOnce(&mut Membership, Instant),
     ) -> bool {
         let now = around.cluster.now;
-        let shown = around.gossip_clock.read(now);
-        let Some(machine) = &mut self.gossip.machine else { return false };
+        let send = |to: SocketAddr, bytes| {
+            if let Some(to) = node::with_address(to.ip())
+                && around.cluster.are_connected(self.node, to)
+            {
+                around.network.send(Message::Gossip { from: self.node, to, bytes }, now);
+            }
+        };
+        let was_holding = self.gossip.is_in_hold_down();
+        let has_input = self.gossip.drive(&mut self.speaker, (around.gossip_clock, now), event, send);
+
+        if was_holding != self.gossip.is_in_hold_down() {
+            let change = if was_holding { "ends" } else { "begins" };
+            trace!(around.cluster, "{}: its hold-down {change}", node::name(self.node));
+        }
+        has_input
+    }
+}
+
+impl Gossip {
+    /// `shown` is the time on the members' clock.
+    pub(crate) fn start(&mut self, node: NodeId, incarnation: Incarnation, seed: u64, shown: Instant) {
+        let boot = BootId::new(seed | 1).expect("an odd number is not zero");
+        let start = Start {
+            node: node::name(node).into(),
+            boot,
+            incarnation,
+            address: socket(node),
+            cluster: ClusterId(1),
+            seed,
+        };
+        let keyring = Keyring::new(vec![Key::parse(&[7; 32]).expect("it has 32 bytes")]).expect("it has a key");
+        self.machine = Some(Membership::new(start, keyring, shown));
+        self.med = Some(MedState::Learning(self.med_counter()));
+    }
+
+    pub(crate) fn has_started(&self) -> bool {
+        self.med.is_some()
+    }
+
+    pub(crate) fn poll_timeout(&self, clock: &GossipClock) -> Option<Instant> {
+        clock.when(self.due?)
+    }
+
+    /// Gives the machine an event, and sends its datagrams. Returns whether the speaker has got an input.
+    pub(crate) fn drive(
+        &mut self,
+        speaker: &mut OfflineSpeaker,
+        (clock, now): (&mut GossipClock, Instant),
+        event: impl FnOnce(&mut Membership, Instant),
+        mut send: impl FnMut(SocketAddr, Vec<u8>),
+    ) -> bool {
+        let shown = clock.read(now);
+        let Some(machine) = &mut self.machine else { return false };
         event(machine, shown);
 
         let mut has_event = false;
         while let Some(output) = machine.poll_output() {
             has_event |= matches!(output, Output::Changed(_));
-            if let Output::Send { to, datagram } = output
-                && let Some(to) = node::with_address(to.ip())
-                && around.cluster.are_connected(self.node, to)
-            {
-                around.network.send(Message::Gossip { from: self.node, to, bytes: datagram }, now);
+            if let Output::Send { to, datagram } = output {
+                send(to, datagram);
             }
         }
-        self.gossip.due = machine.poll_timeout();
+        self.due = machine.poll_timeout();
 
-        let med = self.gossip.med.map(|med| med.merge(machine.med_state(shown)));
-        let has_new_med = std::mem::replace(&mut self.gossip.med, med) != med;
+        let med = self.med.map(|med| med.merge(machine.med_state(shown)));
+        let has_new_med = std::mem::replace(&mut self.med, med) != med;
         if let Some(med) = med
             && has_new_med
         {
-            self.speaker.handle_input(Input::Med(med), now);
+            speaker.handle_input(Input::Med(med), now);
         }
         let snapshot = has_event.then(|| machine.snapshot());
-        let has_new_snapshot = snapshot.is_some_and(|snapshot| self.publish(snapshot, around));
+        let has_new_snapshot = snapshot.is_some_and(|snapshot| self.publish(snapshot, speaker, now));
 
         // A hold-down must end on time.
         if has_new_snapshot || self.is_in_hold_down() {
-            around.gossip_clock.run_for(AFTER_CHANGE, now);
+            clock.run_for(AFTER_CHANGE, now);
         }
         has_new_med || has_new_snapshot
     }
 
     /// As in the product, the first snapshot that counts is one in which this node has joined.
-    fn publish(&mut self, snapshot: MembershipSnapshot, around: &Surroundings<'_>) -> bool {
-        let is_new = self.gossip.published.as_deref().map_or(!snapshot.silent_everywhere, |known| *known != snapshot);
-        if !is_new {
-            return false;
+    fn publish(&mut self, snapshot: MembershipSnapshot, speaker: &mut OfflineSpeaker, now: Instant) -> bool {
+        let is_new = self.published.as_deref().map_or(!snapshot.silent_everywhere, |known| *known != snapshot);
+        if is_new {
+            let snapshot = Arc::clone(self.published.insert(Arc::new(snapshot)));
+            speaker.handle_input(Input::Membership(MembershipState::Running(snapshot)), now);
         }
-
-        let was_holding = self.is_in_hold_down();
-        if was_holding != snapshot.is_in_hold_down() {
-            trace!(
-                around.cluster,
-                "{}: its hold-down {}",
-                node::name(self.node),
-                if was_holding { "ends" } else { "begins" }
-            );
-        }
-        let snapshot = Arc::clone(self.gossip.published.insert(Arc::new(snapshot)));
-        self.speaker.handle_input(Input::Membership(MembershipState::Running(snapshot)), around.cluster.now);
-        true
+        is_new
     }
-}
 
-impl Gossip {
-    fn stop(&mut self) -> Option<Membership> {
+    fn is_in_hold_down(&self) -> bool {
+        self.published.as_ref().is_some_and(|snapshot| snapshot.is_in_hold_down())
+    }
+
+    pub(crate) fn stop(&mut self) -> Option<Membership> {
         self.due = None;
         self.machine.take()
     }
 
-    fn med_counter(&self) -> MedCounter {
+    pub(crate) fn med_counter(&self) -> MedCounter {
         self.med.map(MedState::counter).unwrap_or_default()
     }
 }

@@ -2,34 +2,47 @@
 
 use std::time::{Duration, Instant};
 
-use speaker_core::Mac;
+use speaker::offline::OfflineSpeaker;
 use speaker_core::layer2::announcer::Plan;
 use speaker_core::layer2::{Output, Responder, Wanted};
 use speaker_core::speaker::Input;
+use speaker_core::view::Interface;
 
-use super::speaker::{INTERFACE, Process, Surroundings};
+use super::speaker::{Process, Surroundings};
 use crate::network::Message;
 
-pub(super) struct Responding {
-    responder: Responder,
+/// The responder of one interface.
+pub(crate) struct Responding {
+    interface: Interface,
+    seed: u64,
+    pub(crate) responder: Responder,
     plan: Plan,
 }
 
 impl Responding {
-    pub(super) fn new(mac: Mac, seed: u64) -> Self {
-        Self { responder: Responder::new(mac, seed), plan: Plan::default() }
+    pub(crate) fn new(interface: &Interface, seed: u64) -> Self {
+        Self {
+            interface: interface.clone(),
+            seed,
+            responder: Responder::new(interface.mac, seed),
+            plan: Plan::default(),
+        }
     }
 
-    pub(super) fn poll_timeout(&self) -> Option<Instant> {
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         self.responder.poll_timeout()
     }
 
-    fn apply(&mut self, plan: Plan, now: Instant) {
-        let Some(own) = plan.interfaces.values().next() else { return };
+    pub(crate) fn apply(&mut self, plan: Plan, now: Instant) {
+        // The product ends the responder of an interface that leaves the plan.
+        let Some(own) = plan.interfaces.get(&self.interface.name) else {
+            *self = Self::new(&self.interface, self.seed);
+            return;
+        };
         if plan.members != self.plan.members {
             self.responder.handle_members(&plan.members, now);
         }
-        if let Some(before) = self.plan.interfaces.values().next() {
+        if let Some(before) = self.plan.interfaces.get(&self.interface.name) {
             if before.death_notices < own.death_notices {
                 self.responder.handle_wanted(&Wanted::default(), now);
             }
@@ -43,6 +56,23 @@ impl Responding {
 
         self.responder.handle_wanted(&own.wanted, now);
         self.plan = plan;
+    }
+
+    /// The next frame to send. The responder's other outputs go to the speaker.
+    pub(crate) fn poll_frame(&mut self, speaker: &mut OfflineSpeaker, now: Instant) -> Option<Vec<u8>> {
+        loop {
+            let output = self.responder.poll_output()?;
+            if let Output::Send { frame, .. } = &output {
+                return Some(frame.as_bytes().to_vec());
+            }
+
+            // As in the product, an announcement is passed on only if the election needs it.
+            let own = self.plan.interfaces.get(&self.interface.name);
+            let is_wanted = |address| own.is_some_and(|own| own.wanted.answer.contains_key(address));
+            if !matches!(&output, Output::Heard { address, .. } if !self.plan.listening && !is_wanted(address)) {
+                speaker.handle_input(Input::Responder(self.interface.name.clone(), output), now);
+            }
+        }
     }
 }
 
@@ -71,19 +101,9 @@ impl Process {
         let Some(responding) = &mut self.responding else { return };
         event(responding, now);
 
-        let plan = &responding.plan;
-        while let Some(output) = responding.responder.poll_output() {
-            if let Output::Send { frame, .. } = &output {
-                if around.cluster.nodes[self.node].is_connected() {
-                    around.network.send(Message::Arp(frame.as_bytes().to_vec()), now);
-                }
-                continue;
-            }
-
-            // As in the product, an announcement is passed on only if the election needs it.
-            let is_wanted = |address| plan.interfaces.values().any(|own| own.wanted.answer.contains_key(address));
-            if !matches!(&output, Output::Heard { address, .. } if !plan.listening && !is_wanted(address)) {
-                self.speaker.handle_input(Input::Responder(INTERFACE.into(), output), now);
+        while let Some(frame) = responding.poll_frame(&mut self.speaker, now) {
+            if around.cluster.nodes[self.node].is_connected() {
+                around.network.send(Message::Arp(frame), now);
             }
         }
     }

@@ -90,7 +90,7 @@ impl Process {
             }
             cluster.path_version += 1;
         }
-        self.speaker.handle_session(session, now);
+        self.speaker.handle_sessions([&*session], now);
     }
 }
 

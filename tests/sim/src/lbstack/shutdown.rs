@@ -6,7 +6,7 @@ use speaker_core::speaker::Input;
 
 use super::speaker::{Process, Surroundings};
 
-const LEAVE_WAIT: Duration = Duration::from_secs(4);
+pub(crate) const LEAVE_WAIT: Duration = Duration::from_secs(4);
 const KUBELET_INTERVAL: Duration = Duration::from_millis(100);
 const CEASE_DELAY: Duration = Duration::from_millis(250);
 const LINGER: Duration = Duration::from_secs(1);

@@ -28,7 +28,7 @@ use crate::model::pod::{Pod, PodId};
 use crate::model::{Cluster, trace};
 use crate::network::{Message, Network};
 
-pub(super) const INTERFACE: &str = "eth0";
+const INTERFACE: &str = "eth0";
 
 /// A watch gives up its connection and then a new one in this time, and tries again at the second interval.
 const FIRST_WATCH_FAILURE: Duration = Duration::from_secs(8);
@@ -97,9 +97,9 @@ impl Process {
             pod: pod.id,
             node: pod.node,
             wake_at: now,
-            speaker: OfflineSpeaker::new(setup, &interface, data_path, now),
+            speaker: OfflineSpeaker::new(setup, std::slice::from_ref(&interface), data_path, now),
             gossip: Gossip::default(),
-            responding: Some(Responding::new(interface.mac, seed)),
+            responding: Some(Responding::new(&interface, seed)),
             peering: None,
             checks: RepeatedChecks::new(now),
             shutdown: None,

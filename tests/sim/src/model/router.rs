@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
 
+use ipnet::{IpNet, Ipv4Net};
+
 use super::node::{Node, NodeId};
 
 pub(crate) const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 33, 2);
+pub(crate) const ASN: u16 = 64_501;
 /// The hold time in the router's OPEN.
 const HOLD_TIME: Duration = Duration::from_secs(90);
 /// The offer of a speaker whose peer has no timers.
@@ -16,11 +19,12 @@ pub(crate) const RESTART_TIME: Duration = Duration::from_secs(3);
 
 const OPEN: u8 = 1;
 const UPDATE: u8 = 2;
+const NOTIFICATION: u8 = 3;
 const KEEPALIVE: u8 = 4;
 const HEADER_LENGTH: usize = 19;
-/// AS 64501, the hold time and the router ID, then the capabilities for IPv4 unicast and for 4-byte AS numbers.
-const OPEN_BODY: [u8; 24] =
-    [4, 0xfb, 0xf5, 0, 90, 192, 168, 33, 2, 14, 2, 12, 1, 4, 0, 1, 0, 1, 65, 4, 0, 0, 0xfb, 0xf5];
+/// The capability for IPv4 unicast, and the one for 4-byte AS numbers without its last two bytes.
+const CAPABILITIES: [u8; 13] = [14, 2, 12, 1, 4, 0, 1, 0, 1, 65, 4, 0, 0];
+const BAD_PEER_AS: [u8; 2] = [2, 2];
 
 const MULTI_EXIT_DISC: u8 = 4;
 const COMMUNITIES: u8 = 8;
@@ -29,6 +33,12 @@ const GRACEFUL_SHUTDOWN: [u8; 4] = [0xff, 0xff, 0, 0];
 
 pub(crate) struct Router {
     pub(crate) is_running: bool,
+    pub(crate) address: Ipv4Addr,
+    pub(crate) asn: u16,
+    /// `None` admits every AS number.
+    pub(crate) neighbor_asn: Option<u16>,
+    /// A filter discards all but host routes.
+    pub(crate) has_filter: bool,
     has_bfd: bool,
     /// The longest hold time of any session so far. It grows when a commit sets `holdTime`.
     pub(crate) longest_hold_time: Duration,
@@ -39,29 +49,45 @@ struct Neighbor {
     connected_at: Instant,
     heard_at: Instant,
     hold_time: Duration,
-    routes: BTreeMap<IpAddr, Preference>,
+    routes: BTreeMap<IpNet, Preference>,
 }
 
 /// The lowest value is the best path.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Preference {
+    host_bits: u8,
     is_shutting_down: bool,
     med: u32,
 }
 
 impl Router {
     pub(crate) fn new(has_bfd: bool) -> Self {
-        Self { is_running: true, has_bfd, longest_hold_time: DEFAULT_OFFER, neighbors: BTreeMap::new() }
+        Self {
+            is_running: true,
+            address: ADDRESS,
+            asn: ASN,
+            neighbor_asn: None,
+            has_filter: false,
+            has_bfd,
+            longest_hold_time: DEFAULT_OFFER,
+            neighbors: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn best_paths(&self, address: IpAddr) -> Vec<NodeId> {
-        let paths = self.neighbors.iter().filter_map(|(node, neighbor)| Some((neighbor.routes.get(&address)?, *node)));
+        let paths = self.neighbors.iter().filter_map(|(node, neighbor)| Some((neighbor.route(address)?, *node)));
+        let paths = paths.filter(|(preference, _)| !self.has_filter || preference.host_bits == 0);
         let best = paths.clone().map(|(preference, _)| preference).min();
         paths.filter(|(preference, _)| Some(*preference) == best).map(|(_, node)| node).collect()
     }
 
     pub(crate) fn has_route(&self, node: NodeId, address: IpAddr) -> bool {
-        self.neighbors.get(&node).is_some_and(|neighbor| neighbor.routes.contains_key(&address))
+        self.neighbors.get(&node).is_some_and(|neighbor| neighbor.route(address).is_some())
+    }
+
+    /// Whether the filter discards every route to this address.
+    pub(crate) fn filters(&self, address: IpAddr) -> bool {
+        self.best_paths(address).is_empty() && self.neighbors.keys().any(|node| self.has_route(*node, address))
     }
 
     /// Whether a route of this node has GRACEFUL_SHUTDOWN.
@@ -109,11 +135,17 @@ impl Router {
         {
             let (received, rest) = bytes.split_at(number(&bytes[16..18]) as usize);
             match received[18] {
+                OPEN if self.neighbor_asn.is_some_and(|asn| asn.to_be_bytes() != received[HEADER_LENGTH..][1..3]) => {
+                    self.close(node);
+                    return message(NOTIFICATION, &BAD_PEER_AS);
+                }
                 OPEN => {
                     let offered = Duration::from_secs(number(&received[HEADER_LENGTH..][3..5]).into());
                     neighbor.hold_time = offered.min(HOLD_TIME);
                     self.longest_hold_time = self.longest_hold_time.max(neighbor.hold_time);
-                    reply.extend(message(OPEN, &OPEN_BODY));
+                    let (asn, hold_time) = (self.asn.to_be_bytes(), (HOLD_TIME.as_secs() as u16).to_be_bytes());
+                    let body = [&[4][..], &asn, &hold_time, &self.address.octets(), &CAPABILITIES, &asn].concat();
+                    reply.extend(message(OPEN, &body));
                 }
                 UPDATE => neighbor.handle_update(&received[HEADER_LENGTH..]),
                 _ => {}
@@ -126,6 +158,10 @@ impl Router {
 }
 
 impl Neighbor {
+    fn route(&self, address: IpAddr) -> Option<Preference> {
+        self.routes.iter().filter(|(prefix, _)| prefix.contains(&address)).map(|(_, preference)| *preference).min()
+    }
+
     fn handle_update(&mut self, body: &[u8]) {
         let (withdrawn, rest) = split_counted(body, 2);
         let (mut attributes, announced) = split_counted(rest, 2);
@@ -141,10 +177,12 @@ impl Neighbor {
             attributes = rest;
         }
 
-        for address in host_routes(withdrawn) {
-            self.routes.remove(&address);
+        for prefix in prefixes(withdrawn) {
+            self.routes.remove(&prefix);
         }
-        self.routes.extend(host_routes(announced).map(|address| (address, preference)));
+        for prefix in prefixes(announced) {
+            self.routes.insert(prefix, Preference { host_bits: 32 - prefix.prefix_len(), ..preference });
+        }
     }
 }
 
@@ -162,6 +200,12 @@ fn split_counted(bytes: &[u8], width: usize) -> (&[u8], &[u8]) {
     rest.split_at(number(length) as usize)
 }
 
-fn host_routes(prefixes: &[u8]) -> impl Iterator<Item = IpAddr> {
-    prefixes.as_chunks::<5>().0.iter().map(|[_length, address @ ..]| IpAddr::from(*address))
+fn prefixes(mut bytes: &[u8]) -> impl Iterator<Item = IpNet> {
+    std::iter::from_fn(move || {
+        let length = *bytes.split_off_first()?;
+        let significant = bytes.split_off(..usize::from(length.div_ceil(8)))?;
+        let mut octets = [0; 4];
+        octets[..significant.len()].copy_from_slice(significant);
+        Ipv4Net::new(octets.into(), length).ok().map(IpNet::from)
+    })
 }
