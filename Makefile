@@ -22,7 +22,7 @@ binaries = $(if $(BINARIES),"$(BINARIES)",$$(release/build $(or $(ARCHES),$(1)))
 AREA ?=
 # The parts of that area, and further arguments: make bench AREA=layer2 PART="drains crashes --quick"
 PART ?=
-# How long `make chaos` and `make sim` search, and how long `make sim-membership` runs 500 nodes on a lossy network.
+# How long `make chaos`, `make sim` and `make sim-commits` search, and how long `make sim-membership` runs 500 nodes on a lossy network.
 MINUTES ?=
 # How many times `make soak` repeats the tests.
 ROUNDS ?= 20
@@ -51,7 +51,7 @@ MANIFEST_CHECKS := manifests installers kustomize
 STEPS := setup [ $(LINTERS) tools ci-tools ] clippy test crds-fresh debug-image wait [ $(MANIFEST_CHECKS) lab-tests ] demo scenarios wait
 LONG_STEPS := doc crates-alone fuzz test-long kustomize-all image static-binary chaos e2e-all e2e-current-routers e2e-networks conformance-short
 
-.PHONY: help ci test-all $(filter-out [ ] wait,$(STEPS)) $(LONG_STEPS) lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim sim-membership soak
+.PHONY: help ci test-all $(filter-out [ ] wait,$(STEPS)) $(LONG_STEPS) lab-programs release e2e e2e-hosts network-flannel network-cilium conformance crds docs lab sim sim-commits sim-membership soak
 .PHONY: cached ci-build ci-lint ci-test ci-lab test-programs
 .PHONY: bench bench-all bench-compare bench-programs bench-page dist publish install cross-tools test-arm64 test-install advisories check-tag sign anonymous-pull macos github-release runner-disk
 
@@ -203,7 +203,7 @@ crds-fresh: ## Check that the committed CRDs and their reference page match the 
 
 # Optimizing the simulation would take longer than these tests do without that.
 scenarios: ## Run the simulation's fixed scenarios that `make test` leaves out
-	@$(CARGO) test $(LOCKED) --quiet --test scenarios -- --ignored
+	@$(CARGO) test $(LOCKED) --quiet --test scenarios --test commits -- --ignored
 
 test-long: ## Run the cores' tests with their large simulations and all random cases, optimized
 	@LBSTACK_SEQUENCES=2000 $(CARGO) test $(LOCKED) --profile long -p operator-core -p speaker-core --tests -- --include-ignored
@@ -280,6 +280,10 @@ fuzz: ## Fuzz every parser of network input, 10 s each
 sim: ## Check the guarantees in simulated clusters; needs no root: MINUTES=1 SEED=N SHAPE=NAME, or REPLAY='STEP...'
 	@$(CARGO) run $(LOCKED) --profile sim -p sim -- $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(SHAPE),--shape '$(SHAPE)') $(if $(REPLAY),--replay '$(REPLAY)') $(if $(WITHOUT),--without $(WITHOUT))
+
+sim-commits: ## Check that no commit surprises, in simulated clusters: MINUTES=1 SEED=N, or SHAPE='WORD...' REPLAY='STEP...'
+	@$(CARGO) run $(LOCKED) --profile sim -p sim --bin sim-commits -- $(if $(MINUTES),--minutes $(MINUTES)) \
+	  $(if $(SEED),--seed $(SEED)) $(if $(SHAPE),--shape '$(SHAPE)') $(if $(REPLAY),--replay '$(REPLAY)')
 
 sim-membership: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table with its seeds; 500 nodes for longer: MINUTES=10
 	@nice -n 19 $(CARGO) run $(LOCKED) --release -p speaker-core --example sim -- $(MINUTES)

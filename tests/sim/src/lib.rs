@@ -9,7 +9,9 @@
 //! | `run` | carries out operations and faults |
 //! | `judge` | checks the guarantees |
 //! | `shrink` | reduces a failing scenario |
+//! | [`commits`] | a second simulation, which searches commits instead of faults |
 
+pub mod commits;
 mod judge;
 mod layout;
 mod lbstack;

@@ -1,0 +1,214 @@
+//! Fixed replays of `make sim-commits`. `make scenarios` runs the ignored ones.
+
+use sim::commits::{Excuse, Scenario, Symptom, Tally};
+
+const LAN: &str = r#"pools.lan={"addresses":["192.168.33.200-192.168.33.209"]}"#;
+const DMZ: &str = r#"pools.dmz={"addresses":["192.168.44.200-192.168.44.209"]}"#;
+const ROUTED: &str =
+    r#"pools.routed={"addresses":["10.0.0.0/28"]}+bgpAdvertisements.routed={"ipAddressPools":["routed"]}"#;
+const ROUTER1: &str = r#"bgpPeers.router1={"myASN":64500,"peerASN":64501,"peerAddress":"192.168.33.2"}"#;
+const ROUTER2: &str = r#"bgpPeers.router2={"myASN":64500,"peerASN":64502,"peerAddress":"192.168.33.6"}"#;
+const APP: &str = r#"services.app={"pods":"a"}"#;
+const ONLY_EXPOSED: &str = r#"l2Advertisements.lan.serviceSelectors=[{"matchLabels":{"expose":"yes"}}]"#;
+const TEAM_POOL: &str = r#"pools.team={"addresses":["192.168.33.210/31"],"serviceAllocation":{"namespaces":["team"]}}"#;
+const TEAM_APP: &str = r#"services.api={"pods":"a","namespace":"team"}"#;
+
+/// Each step is a list of parts.
+fn scenario(shape: &str, steps: &[&[&str]]) -> Scenario {
+    let steps = Vec::from_iter(steps.iter().map(|parts| parts.join("+")));
+    Scenario::parse(shape, &steps.join(" ")).expect("the steps are valid")
+}
+
+/// The last step, and no earlier one, has exactly these symptoms.
+#[track_caller]
+fn expect(symptoms: &[Symptom], shape: &str, steps: &[&[&str]]) -> Tally {
+    let (scenario, mut tally) = (scenario(shape, steps), Tally::default());
+    let (played, findings) = scenario.run(false, &mut tally);
+    let found = Vec::from_iter(findings.iter().map(|finding| finding.symptom));
+    assert!(found == symptoms && played == scenario, "{findings:?} in: make sim-commits {played}");
+    assert_eq!(tally.commits + tally.faults, steps.len() as u64, "a step was refused: make sim-commits {scenario}");
+    tally
+}
+
+#[test]
+fn replay_makes_the_same_writes_each_time() {
+    let steps: [&[&str]; 1] = [&[LAN, ROUTER1, APP, "order:7", "leader-dies:4"]];
+    assert_eq!(expect(&[], "nodes:2 routers:1", &steps), expect(&[], "nodes:2 routers:1", &steps));
+}
+
+#[test]
+#[ignore = "make scenarios"]
+fn text_of_a_drawn_run_replays_it_exactly() {
+    let shape = "nodes:2 dmz:a routers:1".parse().unwrap();
+    let (mut first, mut second) = (Tally::default(), Tally::default());
+    let (drawn, findings) = Scenario::draw(1, Some(&shape), &mut first);
+
+    let parsed = Scenario::parse(&drawn.shape(), &drawn.steps()).unwrap();
+    assert_eq!(parsed.run(false, &mut second), (drawn, findings));
+    assert!(first.commits > 1 && first == second, "{first:?}, then {second:?}");
+}
+
+#[test]
+fn every_part_survives_its_text() {
+    let shape = "nodes:3 dmz:ac routers:2 filter metallb";
+    let steps = format!(
+        "{LAN}+{APP}+order:7+leader-dies:3 pools.lan=null+approve revert down:router2 down:c.eth1@5s delete:ledger"
+    );
+    let parsed = Scenario::parse(shape, &steps).unwrap();
+    assert_eq!((parsed.shape(), parsed.steps()), (shape.to_owned(), steps));
+}
+
+#[test]
+fn impossible_shapes_and_steps_are_refused() {
+    for (shape, step) in [("nodes:6", LAN), ("dmz:b", LAN), ("", "down:router1"), ("", "down:a.eth0"), ("", "pools={")]
+    {
+        assert!(Scenario::parse(shape, step).is_err(), "{shape} {step}");
+    }
+}
+
+#[test]
+fn commit_that_violates_the_schema_is_not_applied() {
+    let mut tally = Tally::default();
+    let steps: [&[&str]; 3] = [&[LAN], &["pools.lan.paused=7"], &[r#"pools.lan.addresses=["192.168.33.300"]"#]];
+    assert_eq!(scenario("", &steps).run(false, &mut tally).1, []);
+    assert_eq!(tally.commits, 1);
+}
+
+/// Correct commits, and mistakes that the guard holds, give no finding.
+mod clean {
+    use super::*;
+
+    #[test]
+    fn stack_is_held_approved_and_reverted() {
+        let wrong_interface = r#"l2Advertisements.lan.interfaces=["eht0"]"#;
+        let steps: [&[&str]; 5] = [&[LAN, APP], &[wrong_interface], &["leader-dies:0"], &["approve"], &["revert"]];
+        assert_eq!(expect(&[], "nodes:2", &steps).holds, 1);
+    }
+
+    #[test]
+    fn separate_objects_get_a_second_router_and_survive_faults() {
+        let install = [ROUTED, ROUTER1, r#"services.app={"pods":"b","local":true}"#, "order:3"];
+        expect(&[], "nodes:2 routers:2 objects", &[&install, &[ROUTER2], &["down:router1@3s"], &["delete:daemonset"]]);
+    }
+
+    #[test]
+    fn metallb_objects_get_a_pool_on_a_second_subnet() {
+        let second = [DMZ, r#"services.dmz={"pods":"b","pool":"dmz"}"#, "order:5"];
+        expect(&[], "nodes:2 dmz:a metallb", &[&[LAN, "l2Advertisements.all={}", APP], &second, &["down:a.eth1@3s"]]);
+    }
+}
+
+/// Each excuse spares a finding.
+mod excuses {
+    use super::*;
+
+    #[track_caller]
+    fn expect_excuse(excuse: Excuse, shape: &str, steps: &[&[&str]]) {
+        assert_eq!(Vec::from_iter(expect(&[], shape, steps).excuses.into_keys()), [excuse]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn router_discards_an_aggregate() {
+        let aggregate = "bgpAdvertisements.routed.aggregationLength=28";
+        expect_excuse(Excuse::RouterFilter, "routers:1 filter", &[&[ROUTED, ROUTER1, APP], &[aggregate]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn pool_arrives_after_its_service_was_announced() {
+        expect_excuse(Excuse::LatePool, "", &[&[LAN], &[TEAM_POOL, TEAM_APP, "order:17"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn range_is_mistyped_under_renumber() {
+        let install = [LAN, APP, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
+        expect_excuse(Excuse::MistypedRange, "", &[&install, &[r#"pools.lan.addresses=["192.168.3.200/29"]"#]]);
+    }
+}
+
+/// The faults that the product has today. Whoever corrects one expects no symptom here.
+mod known_faults {
+    use super::*;
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn local_service_loses_its_nodes() {
+        let install = [LAN, r#"services.app={"pods":"a","local":true}"#];
+        let only_b = r#"l2Advertisements.lan.nodeSelectors=[{"matchLabels":{"host":"b"}}]"#;
+        expect(&[Symptom::Loss], "nodes:2", &[&install, &[only_b]]);
+    }
+
+    #[test]
+    fn lost_selector_publishes_a_service() {
+        expect(&[Symptom::Exposure], "", &[&[LAN, APP, ONLY_EXPOSED], &["l2Advertisements.lan.serviceSelectors=null"]]);
+    }
+
+    #[test]
+    fn corrected_range_keeps_a_dead_address() {
+        let install = [r#"pools.lan={"addresses":["192.168.3.200/29"]}"#, APP];
+        expect(&[Symptom::DeadAddress], "", &[&install, &[LAN]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn only_session_gets_a_mistyped_address() {
+        let typo = r#"bgpPeers.router1.peerAddress="192.168.33.3""#;
+        expect(&[Symptom::Loss], "routers:1", &[&[ROUTED, ROUTER1, APP], &[typo]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn first_router_also_gets_the_lan() {
+        expect(&[Symptom::Exposure], "routers:1", &[&[LAN, APP], &[ROUTED, ROUTER1]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn half_a_commit_picks_the_pool() {
+        expect(&[Symptom::OtherAddress], "", &[&[LAN], &[TEAM_POOL, TEAM_APP, "order:830"]]);
+    }
+
+    #[test]
+    fn revert_of_a_failed_peer_is_held() {
+        let wrong_asn = [ROUTER1, "bgpPeers.router1.peerASN=64502"];
+        expect(&[Symptom::HeldRevert], "routers:1", &[&[LAN, APP], &wrong_asn, &["revert"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn grown_pool_evicts_its_neighbor() {
+        let second =
+            [r#"pools.lan2={"addresses":["192.168.33.210/31"]}"#, r#"services.app={"pods":"a","pool":"lan2"}"#];
+        let grown = r#"pools.lan.addresses=["192.168.33.200-192.168.33.210"]"#;
+        expect(&[Symptom::WrongReady], "metallb", &[&[LAN, "l2Advertisements.all={}"], &second, &[grown]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn interface_that_flaps_applies_a_held_commit() {
+        let install = [DMZ, APP, r#"l2Advertisements.dmz.interfaces=["eth1"]"#];
+        let typo = r#"l2Advertisements.dmz.interfaces=["eht1"]"#;
+        expect(&[Symptom::Loss], "dmz:a", &[&install, &[typo], &["down:a.eth1@5s"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn hold_leaves_the_speakers_deleted() {
+        let steps: [&[&str]; 4] = [&[LAN, APP], &[ONLY_EXPOSED], &["leader-dies:0"], &["delete:daemonset"]];
+        expect(&[Symptom::Loss], "", &steps);
+    }
+
+    #[test]
+    fn planned_approval_is_refused() {
+        let install = [LAN, "l2Advertisements.lan={}", APP];
+        expect(&[Symptom::OtherOutcome], "objects", &[&install, &["l2Advertisements.lan=null", "approve"]]);
+    }
+
+    #[test]
+    fn dead_router_cannot_be_replaced() {
+        let steps: [&[&str]; 3] = [&[ROUTED, ROUTER1, APP], &["down:router1"], &["bgpPeers.router1=null", ROUTER2]];
+        expect(&[Symptom::NeedlessHold], "routers:2", &steps);
+    }
+}
