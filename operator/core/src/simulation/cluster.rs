@@ -144,7 +144,8 @@ impl Cluster {
 
     /// Where the operator finds a manifest, which may lack its namespace or have an older API version.
     fn target_of(&self, manifest: &Value) -> Option<Target> {
-        let kind = Kind::parse(manifest["kind"].as_str()?)?;
+        let is_input = |kind: &Kind| kind.is_configuration() || matches!(kind, Kind::ConfigMap | Kind::Secret);
+        let kind = Kind::parse(manifest["kind"].as_str()?).filter(is_input)?;
         let target = if is_metallb(manifest) { Target::of_metallb } else { Target::child };
         Some(target(kind, &self.namespace, json::name(manifest)))
     }
