@@ -92,6 +92,12 @@ mod clean {
     }
 
     #[test]
+    #[ignore = "make scenarios"]
+    fn peer_without_a_node_may_keep_the_stack_from_being_ready() {
+        expect(&[], "routers:1", &[&[ROUTER1, r#"bgpPeers.router1.nodeSelectors=[{"matchLabels":{"host":"x"}}]"#]]);
+    }
+
+    #[test]
     fn metallb_objects_get_a_pool_on_a_second_subnet() {
         let second = [DMZ, r#"services.dmz={"pods":"b","pool":"dmz"}"#, "order:5"];
         expect(&[], "nodes:2 dmz:a metallb", &[&[LAN, "l2Advertisements.all={}", APP], &second, &["down:a.eth1@3s"]]);
@@ -118,6 +124,14 @@ mod excuses {
     #[ignore = "make scenarios"]
     fn pool_arrives_after_its_service_was_announced() {
         expect_excuse(Excuse::LatePool, "", &[&[LAN], &[TEAM_POOL, TEAM_APP, "order:17"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn renumber_follows_a_mistyped_range() {
+        let typo = r#"pools.lan.addresses=["192.168.3.200/29"]"#;
+        let renumber = [r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
+        expect_excuse(Excuse::MistypedRange, "", &[&[LAN, APP], &[typo], &renumber]);
     }
 
     #[test]
@@ -210,5 +224,85 @@ mod known_faults {
     fn dead_router_cannot_be_replaced() {
         let steps: [&[&str]; 3] = [&[ROUTED, ROUTER1, APP], &["down:router1"], &["bgpPeers.router1=null", ROUTER2]];
         expect(&[Symptom::NeedlessHold], "routers:2", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn deleted_speaker_applies_a_held_commit() {
+        expect(&[Symptom::Loss], "", &[&[LAN, APP], &[ONLY_EXPOSED], &["delete:speaker"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn staged_rollout_resets_the_only_session_of_a_local_service() {
+        let locals = [r#"services.a={"pods":"a","local":true}"#, r#"services.b={"pods":"b","local":true}"#];
+        let install = [LAN, ROUTER1, locals[0], locals[1]];
+        expect(&[Symptom::Loss], "nodes:2 routers:1", &[&install, &["bgpPeers.router1.peerASN=64502"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn renumber_moves_a_service_to_another_subnet() {
+        let install = [LAN, DMZ, APP, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
+        expect(&[Symptom::Loss], "dmz:a", &[&install, &["pools.dmz=null"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn draining_address_keeps_an_advertisement_for_its_whole_pool() {
+        let moved = r#"pools.lan.addresses=["192.168.33.210/31"]"#;
+        let steps: [&[&str]; 4] = [
+            &[LAN, "l2Advertisements.lan={}", APP],
+            &[moved],
+            &[r#"services.new={"pods":"a"}"#],
+            &["l2Advertisements.lan=null"],
+        ];
+        expect(&[Symptom::Exposure], "objects", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn announcement_that_reaches_nobody_is_guarded() {
+        expect(&[Symptom::NeedlessHold], "", &[&[r#"pools.lan={"addresses":["10.0.0.0/28"]}"#, APP], &[ONLY_EXPOSED]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn plan_takes_a_held_release_as_done() {
+        let install = [LAN, DMZ, APP, r#"onRemoval="Release""#];
+        expect(&[Symptom::OtherAddress], "dmz:a", &[&install, &["pools.dmz=null"], &["revert"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn plan_blames_the_other_of_two_overlapping_pools() {
+        let overlap = r#"pools.lan.addresses=["192.168.44.200"]"#;
+        expect(&[Symptom::OtherOutcome], "objects", &[&[LAN], &[DMZ], &[overlap]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn stack_stays_ready_without_the_only_interface_of_a_subnet() {
+        expect(&[Symptom::WrongReady], "dmz:a", &[&[DMZ, APP], &["down:a.eth1"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn deleted_history_forgets_a_hold() {
+        expect(&[Symptom::WrongHistory], "", &[&[LAN, APP], &[ONLY_EXPOSED], &["delete:history"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn hold_leaves_the_speakers_service_deleted() {
+        let steps: [&[&str]; 4] = [&[LAN, APP], &[ONLY_EXPOSED], &["leader-dies:0"], &["delete:service"]];
+        expect(&[Symptom::WrongCondition], "", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn revert_of_a_mistyped_renumbering_keeps_the_dead_address() {
+        let typo = [r#"pools.lan.addresses=["192.168.3.200/29"]"#, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
+        expect(&[Symptom::DeadAddress, Symptom::NotRestored], "", &[&[LAN, APP], &typo, &["revert"]]);
     }
 }

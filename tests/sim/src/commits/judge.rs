@@ -184,11 +184,18 @@ impl Trial<'_> {
                 continue;
             }
 
-            let has_moved = !after.report.addresses(&lost.service).contains(&lost.address);
-            if has_moved && after.tree["onRemoval"] == "Renumber" && !after.report.addresses(&lost.service).is_empty() {
-                self.verdict
-                    .excuses
-                    .extend((!after.serves(&lost.service, lost.client)).then_some(Excuse::MistypedRange));
+            let addresses = after.report.addresses(&lost.service);
+            let is_renumbered = after.tree["onRemoval"] == "Renumber" && !addresses.contains(&lost.address);
+            if is_renumbered && after.serves(&lost.service, lost.client) {
+                continue;
+            }
+
+            // A move to a pool that is known to work for other clients is no typo.
+            let is_untried = |address: &Ipv4Addr| {
+                self.judge.applied.pool_of(*address).is_none() || !self.judge.ever_worked.contains(address)
+            };
+            if is_renumbered && addresses.iter().any(is_untried) {
+                self.verdict.excuses.insert(Excuse::MistypedRange);
             } else if after.clients.filtered.contains(lost) {
                 self.verdict.excuses.insert(Excuse::RouterFilter);
             } else {
@@ -298,8 +305,15 @@ impl Trial<'_> {
             return;
         }
 
+        // A Service that git has moved to another pool keeps its address there, as the manual says.
+        let stays_moved = |had: &Connection| {
+            let mut addresses = self.after.report.addresses(&had.service).iter();
+            addresses.any(|address| *address != had.address && self.after.tree.pool_of(*address).is_some())
+        };
         let mut missing = earlier.clients.working.iter().filter(|had| !self.after.serves(&had.service, had.client));
-        if let Some(Connection { service, client, .. }) = missing.find(|had| !self.is_edited(&had.service)) {
+        if let Some(Connection { service, client, .. }) =
+            missing.find(|had| !self.is_edited(&had.service) && !stays_moved(had))
+        {
             let message = format!("{client} does not get {service} back");
             self.report(Symptom::NotRestored, message);
         }

@@ -4,8 +4,9 @@ use std::net::Ipv4Addr;
 
 use serde_json::Value;
 
+use super::offers::peers_of;
 use super::{Excuse, Symptom, Trial};
-use crate::commits::git::{POOLS, SERVICES};
+use crate::commits::git::{PEERS, POOLS, SERVICES};
 use crate::commits::report::{Outcome, ServiceReport};
 use crate::commits::shape::{Client, MAX_ROUTERS, Subnet};
 use crate::commits::world::network::Connection;
@@ -62,7 +63,8 @@ impl Trial<'_> {
         let Some(lost) = had.next() else { return };
         // A pool with `advertise: None` gets its traffic without lbstack, which therefore knows of no outage.
         let tree = &self.after.tree;
-        let is_silenced = tree.pool_of(lost.address).is_some_and(|pool| tree[POOLS][pool]["advertise"] == "None");
+        let pool = tree.pool_of(lost.address).or(self.judge.applied.pool_of(lost.address));
+        let is_silenced = pool.is_some_and(|pool| tree[POOLS][pool]["advertise"] == "None");
         if !seems_to_work && !is_silenced && !report.outages.contains(name) {
             self.report(Symptom::WrongHistory, format!("every client has lost {name}, but the history has no outage"));
         }
@@ -93,6 +95,12 @@ impl Trial<'_> {
         let (tree, report) = (&self.after.tree, &self.after.report);
         let is_applied = matches!(report.outcome, Outcome::Applied | Outcome::InvalidObjects(_));
         if report.is_ready || !is_applied || !self.after.clients.is_sound || tree["readyPolicy"] == "Strict" {
+            return;
+        }
+
+        // A peer that selects no node has no session that could fail.
+        let connected = self.after.clients.with_session.iter().flat_map(|router| peers_of(tree, *router));
+        if connected.count() < tree.entries(PEERS).count() {
             return;
         }
 

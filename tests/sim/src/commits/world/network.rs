@@ -51,6 +51,8 @@ pub(in crate::commits) struct Experience {
     pub(in crate::commits) working: BTreeSet<Connection>,
     /// The connections whose routes a router's filter discards.
     pub(in crate::commits) filtered: BTreeSet<Connection>,
+    /// The routers that have a session.
+    pub(in crate::commits) with_session: BTreeSet<usize>,
     /// The routers that have some working address from one session only.
     pub(in crate::commits) with_only_session: BTreeSet<usize>,
     /// Speakers run, all of their sessions are established, and no device is down.
@@ -148,6 +150,10 @@ impl Network {
 
     pub(super) fn experience(&self, are_speakers_sound: bool) -> Experience {
         let mut seen = Experience { is_sound: are_speakers_sound && self.down.is_empty(), ..Experience::default() };
+        for (number, router) in self.routers.iter().enumerate() {
+            seen.with_session.extend((0..self.shape.nodes).any(|node| router.has_connection(node)).then_some(number));
+        }
+
         for backend in &self.backends {
             let works = |nodes: &[NodeId]| !nodes.is_empty() && nodes.iter().all(|node| backend.answers_through(*node));
             for &address in &backend.addresses {
