@@ -29,9 +29,12 @@ impl Requester {
         }
     }
 
+    /// A speaker takes a request for an address outside the segment as proof that a router serves it. An owner replies
+    /// to a probe too (RFC 5227 §2.1.1), which proves nothing, so such an address gets one. The lab's subnets are /24.
     fn arp_request(&self, target: Ipv4Addr) -> Vec<u8> {
         let header = [0x08, 0x06, 0, 1, 0x08, 0, 6, 4, 0, 1];
-        let sender = [self.mac.0.as_slice(), &self.v4.octets()].concat();
+        let source = if target.octets()[..3] == self.v4.octets()[..3] { self.v4 } else { Ipv4Addr::UNSPECIFIED };
+        let sender = [self.mac.0.as_slice(), &source.octets()].concat();
         [[0xff; 6].as_slice(), &self.mac.0, &header, &sender, &[0; 6], &target.octets()].concat()
     }
 

@@ -17,6 +17,13 @@ fn arp_request_is_broadcast_and_claims_only_the_sender_address() {
 }
 
 #[test]
+fn address_outside_the_segment_gets_a_probe() {
+    let parsed = parse(&requester().request("192.0.2.240".parse().unwrap())).unwrap();
+    let Message::ArpRequest(arp) = parsed.message else { panic!("{parsed:?}") };
+    assert_eq!((arp.target, arp.sender), (Ipv4Addr::new(192, 0, 2, 240), Ipv4Addr::UNSPECIFIED));
+}
+
+#[test]
 fn a_solicitation_goes_to_the_solicited_node_group() {
     let frame = requester().request("fd00:33::1:2345:6789".parse().unwrap());
     let parsed = parse(&frame).unwrap();
