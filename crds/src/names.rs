@@ -27,6 +27,10 @@ pub mod object {
     pub const CONFIGURATION_KEY: &str = "configuration.json";
     /// The key of that ConfigMap that holds the turns of a staged rollout.
     pub const TURNS_KEY: &str = "turns.json";
+    /// The key of that ConfigMap that says what a held change would take, while the guard holds one.
+    pub const HELD_KEY: &str = "held.json";
+    /// The key of that ConfigMap that holds `spec.speakers` of the stack that was last accepted.
+    pub const SPEAKERS_KEY: &str = "speakers.json";
     /// The key of that ConfigMap that holds each pool's [`crate::configuration::AcceptedPool::below_start`].
     pub const BELOW_START_KEY: &str = "below-start.json";
     /// The key that lists the entries from MetalLB's objects, while `metallbObjects` is on.

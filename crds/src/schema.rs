@@ -37,6 +37,11 @@ pub fn opaque_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
 }
 
+/// The schema of a string or a list of strings. A CRD cannot give a field two types, so the operator checks the value.
+pub fn string_or_list(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({"x-kubernetes-preserve-unknown-fields": true})
+}
+
 /// Returns all CRDs in the order in which they are applied, the stack's first.
 #[must_use]
 pub fn all() -> Vec<CustomResourceDefinition> {

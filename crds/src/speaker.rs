@@ -131,6 +131,35 @@ pub struct SpeakerStatus {
     /// layer-2 address from another node until then. It is absent without a hold-down.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold_down_until: Option<Time>,
+    /// The nodes that have the pods of the Services with `externalTrafficPolicy: Local`. Only a few speakers report them,
+    /// because all would report the same. The list has at most 200 entries and 1,000 names, with the shortest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub local_endpoints: Vec<LocalEndpoints>,
+}
+
+impl SpeakerStatus {
+    /// The announced addresses that have the flag `unasked`.
+    pub fn unasked(&self) -> impl Iterator<Item = IpAddr> {
+        self.announcing.iter().filter(|entry| entry.unasked).filter_map(|entry| entry.address.parse().ok())
+    }
+}
+
+/// Addresses that only the same few nodes can serve.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LocalEndpoints {
+    /// The addresses, in the format of `addressGroups[].addresses`.
+    pub addresses: String,
+    /// The nodes with a usable endpoint of every `Local` Service of those addresses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<String>,
+}
+
+impl LocalEndpoints {
+    /// The ranges in the field `addresses`. Malformed entries are skipped.
+    pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<IpAddr>> {
+        address_list::parse(&self.addresses)
+    }
 }
 
 /// A Service that gets no traffic on one of its addresses.
@@ -483,6 +512,9 @@ pub struct AnnouncedAddress {
     /// The MAC address of a host outside the cluster that also claims the address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claimed_by: Option<String>,
+    /// The address is outside the subnets of those interfaces, and no host has asked this speaker for it by ARP or NDP.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unasked: bool,
 }
 
 /// An address that a speaker does not announce.

@@ -96,9 +96,10 @@ pub struct LoadBalancerStackSpec {
     /// or turn this field off, even if no Service is affected yet. It also overrides `onDeletion: Clear`. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_approval: Option<bool>,
-    /// The ID of the one change that the guard lets through. The condition `Stalled` and `lbstack plan` give it.
+    /// The IDs of the changes that the guard lets through. The condition `Stalled` and `lbstack plan` give them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub approved: Option<String>,
+    #[schemars(schema_with = "crate::schema::string_or_list")]
+    pub approved: Option<Approved>,
     /// Gives the Kubernetes API a highly available address. Without `nodeRules`, kubelets, the service proxy and the
     /// network plugin must not depend on it, so it cannot be kubeadm's `controlPlaneEndpoint`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -137,6 +138,27 @@ pub enum Profile {
     Recommended,
     /// All protections that need nothing from a router.
     Production,
+}
+
+/// The value of `spec.approved`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged, expecting = "must be an ID or a list of IDs")]
+pub enum Approved {
+    /// One ID.
+    One(String),
+    /// Any number of IDs.
+    Several(Vec<String>),
+}
+
+impl Approved {
+    /// The IDs, without the white space that a YAML block leaves around them.
+    pub fn ids(&self) -> impl Iterator<Item = &str> {
+        let written = match self {
+            Self::One(id) => std::slice::from_ref(id),
+            Self::Several(ids) => ids,
+        };
+        written.iter().map(|id| id.trim()).filter(|id| !id.is_empty())
+    }
 }
 
 /// How a change reaches the speakers. `Staged`: an edit that resets BGP sessions goes to one node first, and the others

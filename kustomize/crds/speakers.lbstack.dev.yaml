@@ -122,6 +122,11 @@ spec:
                       items:
                         type: string
                       type: array
+                    unasked:
+                      description: >-
+                        The address is outside the subnets of those interfaces, and no host has asked
+                        this speaker for it by ARP or NDP.
+                      type: boolean
                   required:
                   - address
                   type: object
@@ -290,6 +295,23 @@ spec:
                   absent without a hold-down.
                 format: date-time
                 type: string
+              localEndpoints:
+                description: "The nodes that have the pods of the Services with `externalTrafficPolicy: Local`. Only a few speakers report them, because all would report the same. The list has at most 200 entries and 1,000 names, with the shortest first."
+                items:
+                  description: Addresses that only the same few nodes can serve.
+                  properties:
+                    addresses:
+                      description: The addresses, in the format of `addressGroups[].addresses`.
+                      type: string
+                    nodes:
+                      description: The nodes with a usable endpoint of every `Local` Service of those addresses.
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - addresses
+                  type: object
+                type: array
               lostNodes:
                 description: >-
                   The first 200 nodes whose speakers this one no longer hears, while it hears

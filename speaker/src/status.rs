@@ -10,7 +10,9 @@ use std::net::IpAddr;
 use crds::announcement::AnnouncementReason;
 use crds::condition::{self, ConditionType, Reason};
 use crds::names::object::CONFIGURATION;
-use crds::speaker::{AddressGroup, AnnouncedAddress, Protocol, SpeakerStatus, WithheldAddress, WithheldCount};
+use crds::speaker::{
+    AddressGroup, AnnouncedAddress, LocalEndpoints, Protocol, SpeakerStatus, WithheldAddress, WithheldCount,
+};
 use crds::status::LIST_CAP;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use k8s_openapi::jiff::Timestamp;
@@ -37,6 +39,8 @@ pub(crate) mod writer;
 const SERVICES_CAP: usize = 10;
 /// The maximum number of nodes named in a message.
 const NODES_CAP: usize = 5;
+/// The maximum number of node names in `localEndpoints`. The guard assumes pods on every node for the other addresses.
+const POD_NODES_CAP: usize = 1_000;
 
 /// Builds the status, except for the part that [`bgp::add`] adds. `present` is the status in the API server, whose
 /// conditions keep their transition times.
@@ -88,6 +92,7 @@ pub(crate) fn status(
         failed_nodes: if decision.marks_pods { names(&decision.failed_nodes) } else { Vec::new() },
         unserved: unserved(decision).filter_map(reasons::of_unserved).take(LIST_CAP).collect(),
         unready_services: unready_services(decision),
+        local_endpoints: if decision.rank.is_reporter() { local_endpoints(decision) } else { Vec::new() },
         probes: Vec::new(),
         open_connections: None,
         hold_down_until: None,
@@ -108,6 +113,25 @@ fn unready_services(decision: &Decision) -> Vec<String> {
     let unready = unserved(decision).filter(|it| it.cause == Cause::NoReadyEndpoints);
     let services: BTreeSet<_> = unready.map(|it| &it.service).collect();
     services.into_iter().take(LIST_CAP).map(ToString::to_string).collect()
+}
+
+/// An address with few nodes is the easiest to cut off, so those come first.
+fn local_endpoints(decision: &Decision) -> Vec<LocalEndpoints> {
+    let mut groups = BTreeMap::<_, Vec<IpAddr>>::new();
+    for (address, nodes) in decision.pod_nodes.iter() {
+        groups.entry((nodes.len(), &**nodes)).or_default().push(*address);
+    }
+
+    let (mut entries, mut names) = (Vec::new(), 0);
+    for ((count, nodes), addresses) in groups.into_iter().take(LIST_CAP) {
+        names += count;
+        if names > POD_NODES_CAP {
+            break;
+        }
+        let nodes = nodes.iter().map(ToString::to_string).collect();
+        entries.push(LocalEndpoints { addresses: AddressGroup::format(&addresses), nodes });
+    }
+    entries
 }
 
 fn ready(decision: &Decision) -> Condition {
@@ -167,6 +191,7 @@ fn announced(decision: &Decision) -> impl Iterator<Item = AnnouncedAddress> {
             interfaces: interfaces.iter().map(ToString::to_string).collect(),
             note: off_subnet.then(|| AnnouncementReason::OffSubnet.to_string()),
             claimed_by: decision.foreign_hosts.get(address).map(ToString::to_string),
+            unasked: decision.unasked.contains(address),
         }),
         Outcome::Withheld(_) => None,
     })

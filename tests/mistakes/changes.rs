@@ -29,13 +29,6 @@ pub(crate) struct Edit {
     pub(crate) value: Value,
 }
 
-impl Edit {
-    /// The JSON pointer of the object or list that the edit changes.
-    pub(crate) fn parent(&self) -> &str {
-        self.pointer.rsplit_once('/').map_or("", |(parent, _)| parent)
-    }
-}
-
 /// The edits of one commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Change(pub(crate) Vec<Edit>);

@@ -90,9 +90,9 @@ spec:
                 type: object
               approved:
                 description: >-
-                  The ID of the one change that the guard lets through. The condition `Stalled`
-                  and `lbstack plan` give it.
-                type: string
+                  The IDs of the changes that the guard lets through. The condition `Stalled` and
+                  `lbstack plan` give them.
+                x-kubernetes-preserve-unknown-fields: true
               bfdProfiles:
                 description: The BFD profiles, with the fields of a BFDProfile.
                 items:

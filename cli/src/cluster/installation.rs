@@ -12,6 +12,7 @@ use operator_core::address::input::view::ServiceView;
 use operator_core::address::{Announcements, Ledger};
 use operator_core::history::History;
 use operator_core::stack::configuration::active::Stored;
+use operator_core::stack::configuration::annex::Annex;
 use operator_core::stack::input::excerpts;
 use operator_core::stack::input::metallb::legacy;
 use serde::Deserialize as _;
@@ -80,6 +81,7 @@ pub(crate) struct Installation<'a> {
     pub(crate) stack: Option<Value>,
     /// The active configuration.
     pub(crate) configuration: Option<Configuration>,
+    pub(crate) annex: Annex,
 }
 
 impl<'a> Installation<'a> {
@@ -94,7 +96,7 @@ impl<'a> Installation<'a> {
         let stored = cluster.config_map(&namespace, object::CONFIGURATION)?;
         let configuration =
             if let Stored::Intact(intact) = Stored::read(stored.as_ref()) { Some(*intact) } else { None };
-        Ok(Self { cluster, namespace, stack, configuration })
+        Ok(Self { cluster, namespace, stack, configuration, annex: Annex::read(stored.as_ref()) })
     }
 
     /// Like [`Self::find`], but fails if the cluster has neither a stack nor a configuration.

@@ -141,9 +141,13 @@ pub(crate) fn explain(
         }
     }
 
-    let mut chain = chain.named(&keys);
+    Ok(concluded(chain.named(&keys), &stack))
+}
+
+fn concluded(mut chain: Chain, stack: &LoadBalancerStackStatus) -> Chain {
+    cause::add_refused_commit(&mut chain, &stack.conditions);
     cause::conclude(&mut chain);
-    Ok(chain)
+    chain
 }
 
 fn slow_failover(stack: &LoadBalancerStackStatus) -> Vec<Condition> {

@@ -107,6 +107,7 @@ impl Plan {
         let named = |namespace: Value| (json::name(&namespace).to_owned(), namespace_labels(&namespace));
         let inputs = Inputs {
             configuration: Some(active.clone()),
+            annex: live.annex.clone(),
             services: live.cluster.services()?.iter().map(|view| view.facts()).collect(),
             namespaces: cluster.list("v1", "namespaces", None)?.into_iter().map(named).collect(),
             nodes: views,

@@ -9,7 +9,7 @@ use super::report::{Approval, Impact, Plan, Source};
 /// Adds the approval to a finished plan.
 pub(super) fn add(plan: &mut Plan, simulation: &Simulation, [before, after]: [&Decision; 2]) {
     match simulation.hold() {
-        Some(Hold { id, is_approved: approved, removals, outcomes }) => {
+        Some(Hold { id, is_approved: approved, removals, outcomes, .. }) => {
             plan.approval = Some(Approval { id, approved, reasons: [removals, outcomes].concat() });
             // A change that is held back stalls the stack, so it is never safe.
             plan.result = if approved { plan.result } else { Impact::Disruptive };
@@ -27,7 +27,7 @@ fn add_possible_hold(plan: &mut Plan, before: &Decision, after: &Decision) {
         return;
     };
     let given = after.evaluation.approved();
-    if given == Some(&id) {
+    if after.evaluation.content.as_ref().is_some_and(|wanted| after.evaluation.approves(active, wanted)) {
         return;
     }
 
@@ -38,7 +38,7 @@ fn add_possible_hold(plan: &mut Plan, before: &Decision, after: &Decision) {
              back. If you mean that, add `approved: {id}` to the stack."
         ));
     }
-    if given.is_some() && given != before.evaluation.approved() {
+    if given.iter().any(|id| !before.evaluation.approved().contains(id)) {
         plan.result = plan.result.max(Impact::Unknown);
         plan.notes.push(
             "The new value of spec.approved may release a change from an earlier commit. For a certain answer, plan with \

@@ -17,6 +17,7 @@ use operator_core::cluster;
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
 use operator_core::stack::children::daemonset::{self, OwnPod};
 use operator_core::stack::configuration::active::Stored;
+use operator_core::stack::configuration::annex::Annex;
 use operator_core::stack::object::is_ours;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -81,6 +82,7 @@ impl World {
             ("ConfigMap", object::CONFIGURATION) => {
                 if let Stored::Intact(configuration) = Stored::read(Some(value)) {
                     inputs.configuration = Some(*configuration);
+                    inputs.annex = Annex::read(Some(value));
                 }
             }
             _ if is_core(&document, "Service") => match manifest::facts(&mut document) {
@@ -115,6 +117,7 @@ impl World {
         let named = |namespace: Value| (operator_core::json::name(&namespace).to_owned(), namespace_labels(&namespace));
         let inputs = Inputs {
             configuration: live.configuration.clone(),
+            annex: live.annex.clone(),
             services: live.cluster.services()?.iter().map(|view| view.facts()).collect(),
             namespaces: cluster.list("v1", "namespaces", None)?.into_iter().map(named).collect(),
             nodes: Vec::new(),

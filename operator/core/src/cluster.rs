@@ -8,7 +8,7 @@ use crds::SpeakerStatus;
 use crds::announcement::AnnouncementReason;
 use crds::condition::ConditionType;
 use crds::names::annotation;
-use crds::speaker::{MemberInterface, NodeAddressRole, SessionState, SessionStatus};
+use crds::speaker::{LocalEndpoints, MemberInterface, NodeAddressRole, SessionState, SessionStatus};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,7 +127,7 @@ impl Node {
     }
 }
 
-/// The part of a Speaker's status that the stack depends on. A new Service does not change it.
+/// The part of a Speaker's status that the stack depends on. Most new Services do not change it.
 #[derive(Debug, Default, PartialEq)]
 pub struct SpeakerSummary {
     /// The number of the configuration that the speaker uses.
@@ -142,6 +142,12 @@ pub struct SpeakerSummary {
     pub addresses: Vec<IpAddr>,
     /// The speaker cannot reach all other speakers.
     pub is_partly_connected: bool,
+    /// The node leaves its addresses to others.
+    pub is_draining: bool,
+    /// The nodes with the pods of `Local` Services, if this speaker reports them.
+    pub local_endpoints: Vec<LocalEndpoints>,
+    /// The addresses that it answers for off-subnet, and that no host has asked it for.
+    pub unasked: Vec<IpAddr>,
 }
 
 impl SpeakerSummary {
@@ -162,6 +168,9 @@ impl SpeakerSummary {
             interfaces: status.member.as_ref().map(|member| member.interfaces.clone()),
             addresses: bound.filter_map(|it| it.address.parse().ok()).collect(),
             is_partly_connected: crds::condition::get(&status.conditions, ConditionType::MembershipPartial).is_some(),
+            is_draining: status.member.as_ref().is_some_and(|member| member.draining),
+            local_endpoints: status.local_endpoints.clone(),
+            unasked: status.unasked().collect(),
         }
     }
 }

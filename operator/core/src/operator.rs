@@ -34,7 +34,7 @@ use crate::stack::object::Kind;
 use crate::stack::status::update::ConditionUpdate;
 use crate::time::Now;
 use client::Client;
-use crds::names::object::{CONFIGURATION, LEDGER};
+use crds::names::object::{CONFIGURATION, HISTORY, LEDGER};
 use crds::{Configuration, SpeakerStatus};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::jiff::Timestamp;
@@ -178,8 +178,12 @@ impl Operator {
                 if watched == Watched::Objects(Kind::ConfigMap) {
                     event.state_of(LEDGER).inspect(|stored| self.ledger.handle_watched(stored));
                     event.state_of(CONFIGURATION).inspect(|stored| self.paths.handle_stored(stored, now.instant));
+                    if matches!(event, WatchEvent::Deleted(_)) && event.state_of(HISTORY).is_some() {
+                        self.history.handle_deletion();
+                    }
                 }
                 self.stack.handle_update(stack::Update::Watched(watched, event), now);
+                self.services.await_pools(self.stack.has_pending_pools());
             }
             Input::Service(event) => self.services.handle_service(event, now.instant),
             Input::Namespace(event) => self.services.handle_namespace(event),
@@ -321,10 +325,11 @@ impl Operator {
 
     fn pass_configuration(&mut self, now: Now) {
         if let Some(published) = self.stack.published()
-            && self.services.handle_published(published, now.instant)
+            && self.services.handle_published(published, now)
         {
             self.paths.schedule(now.instant);
         }
+        self.services.await_pools(self.stack.has_pending_pools());
         if let Some(commit) = self.stack.commit.take() {
             self.history.handle_commit(commit);
         }

@@ -23,6 +23,7 @@ pub mod compare;
 mod ranges;
 
 pub use announcers::{Announcement, Announcers, Comparison, Holders, Loss, Node, NodeState, SpeakerNodes};
+pub(crate) use announcers::{PathReports, Stake};
 pub(crate) use ranges::Ranges;
 
 /// The start of the name of a pool's implicit advertisement. It is a stored format.
@@ -55,6 +56,16 @@ pub struct Advertisement<'a> {
     services: Vec<Selector>,
     nodes: Vec<Selector>,
     medium: Medium<'a>,
+    written: Written<'a>,
+}
+
+/// The lists by which an advertisement leaves something out, as the user wrote them.
+#[derive(Debug)]
+struct Written<'a> {
+    pools: &'a [String],
+    pool_selectors: &'a [LabelSelector],
+    services: &'a [LabelSelector],
+    nodes: &'a [LabelSelector],
 }
 
 /// Where an advertisement sends its addresses. An empty list is no limit.
@@ -217,13 +228,25 @@ fn advertisements(content: &Content) -> Vec<Advertisement<'_>> {
         let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
         let (name, origin, implicit) = (&it.name, it.origin, &it.implicit);
         let medium = Medium::Layer2 { interfaces: resolve::interfaces(&it.spec).ok()? };
-        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium })
+        let written = Written {
+            pools: &it.spec.ip_address_pools,
+            pool_selectors: &it.spec.ip_address_pool_selectors,
+            services: &it.spec.service_selectors,
+            nodes: &it.spec.node_selectors,
+        };
+        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium, written })
     });
     let bgp = content.bgp_advertisements.iter().filter_map(|it| {
         let (services, nodes) = (selectors(&it.spec.service_selectors)?, selectors(&it.spec.node_selectors)?);
         let (name, origin, implicit) = (&it.name, it.origin, &it.implicit);
         let medium = Medium::Bgp { peers: &it.spec.peers };
-        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium })
+        let written = Written {
+            pools: &it.spec.ip_address_pools,
+            pool_selectors: &it.spec.ip_address_pool_selectors,
+            services: &it.spec.service_selectors,
+            nodes: &it.spec.node_selectors,
+        };
+        Some(Advertisement { name, origin, implicit, pools: pools(&it.pools), services, nodes, medium, written })
     });
     layer2.chain(bgp).collect()
 }
@@ -232,6 +255,13 @@ impl<'a> Advertisement<'a> {
     /// Whether it stands in for a missing advertisement. The copy of a user's advertisement for a draining pool does not.
     pub(crate) fn is_default(&self) -> bool {
         self.implicit.is_some() && self.name.starts_with(IMPLICIT_PREFIX)
+    }
+
+    /// Whether it limits the pools neither by name nor by a label.
+    fn selects_all_pools(&self) -> bool {
+        let Written { pools, pool_selectors, .. } = self.written;
+        let is_empty = |selector| resolve::selector(selector).is_ok_and(|parsed| parsed.requirements.is_empty());
+        (pools.is_empty() && pool_selectors.is_empty()) || pool_selectors.iter().any(is_empty)
     }
 
     pub(crate) fn has_pool(&self, name: &str) -> bool {

@@ -10,6 +10,7 @@ mod cluster;
 use crate::address::{Allocation, Holdings, Ledger, ServiceFacts, ServiceKey};
 use crate::cluster::Node;
 use crate::operator::Prediction;
+use crate::stack::configuration::annex::Annex;
 use crate::stack::configuration::guard::Hold;
 use crate::stack::configuration::{DEFAULT_NAMESPACE, Evaluation, Settings, StackPresence, evaluate};
 use crate::stack::input::manifests::Stack;
@@ -30,6 +31,8 @@ const HORIZON: Duration = Duration::from_secs(3);
 pub struct Inputs {
     /// The active configuration.
     pub configuration: Option<Configuration>,
+    /// What is stored beside it.
+    pub annex: Annex,
     /// All Services.
     pub services: Vec<ServiceFacts>,
     /// The labels of each Namespace.

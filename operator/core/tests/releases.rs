@@ -14,7 +14,7 @@ use operator_core::history;
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
 use operator_core::stack::configuration::active::{Stored, next};
 use operator_core::stack::configuration::approval::History;
-use operator_core::stack::configuration::guard::{self, Surroundings};
+use operator_core::stack::configuration::guard::{self, Situation, Surroundings};
 use operator_core::stack::input::manifests::Stack;
 use operator_core::stack::input::password::{self, Passwords};
 use serde::Serialize;
@@ -93,7 +93,7 @@ fn guard_holds_no_upgrade_back() {
                 holdings.by_address.entry(*address).or_default().push(key.clone());
             }
         }
-        let cluster = Surroundings { holdings: &holdings, nodes: None, is_held: false };
+        let cluster = Surroundings { holdings: &holdings, nodes: None, situation: &Situation::default() };
         let hold = guard::check(&decided.evaluation, &stored.content, &History::default(), cluster);
         assert!(hold.is_none(), "{release}: {hold:?}");
     }

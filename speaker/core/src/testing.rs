@@ -272,6 +272,7 @@ impl Segment {
                 | Output::TakenBack { .. }
                 | Output::Taken { .. }
                 | Output::Unused { .. }
+                | Output::Asked { .. }
                 | Output::InUse { .. }
                 | Output::Heard { .. }
                 | Output::HandedOver { .. }

@@ -24,6 +24,19 @@ fn announced_address_is_listed_with_services_interfaces_and_note() {
 }
 
 #[test]
+fn pod_nodes_are_grouped_and_only_reporters_list_them() {
+    let mut decision = decision();
+    for (number, nodes) in [(1, &["a", "b"][..]), (2, &["a", "b"]), (4, &[])] {
+        decision.pod_nodes.insert(addr(number), nodes.iter().map(|node| NodeName::from(*node)).collect());
+    }
+    let groups = json!([{"addresses": "192.0.2.4"}, {"addresses": "192.0.2.1-192.0.2.2", "nodes": ["a", "b"]}]);
+    assert_eq!(json!(of(&decision).local_endpoints), groups);
+
+    decision.rank = Rank { before: 3, after: 0 };
+    assert_eq!(of(&decision).local_endpoints, []);
+}
+
+#[test]
 fn foreign_host_that_claims_or_uses_an_address_is_named() {
     let mut decision = decision();
     decision.insert(addr(7), announced_on(&["eth0"], false));

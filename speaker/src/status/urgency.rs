@@ -47,7 +47,7 @@ impl OwnAddresses {
         for (address, entry) in decision.announcements.addresses.iter() {
             let reason = entry.outcome.withheld();
             if matches!(reason, None | Some(Withheld::NodeAddress | Withheld::AnotherSpeaker)) {
-                (address, reason).hash(&mut hasher);
+                (address, reason, decision.unasked.contains(address)).hash(&mut hasher);
             }
         }
         decision.foreign_hosts.hash(&mut hasher);

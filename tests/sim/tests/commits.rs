@@ -142,102 +142,189 @@ mod excuses {
     }
 }
 
+/// The search has found a fault in each of these.
+mod rules {
+    use super::*;
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn local_service_keeps_its_nodes() {
+        let install = [LAN, r#"services.app={"pods":"a","local":true}"#];
+        let only_b = r#"l2Advertisements.lan.nodeSelectors=[{"matchLabels":{"host":"b"}}]"#;
+        expect(&[], "nodes:2", &[&install, &[only_b]]);
+    }
+
+    #[test]
+    fn lost_selector_is_held() {
+        expect(&[], "", &[&[LAN, APP, ONLY_EXPOSED], &["l2Advertisements.lan.serviceSelectors=null"]]);
+    }
+
+    #[test]
+    fn corrected_range_replaces_a_dead_address() {
+        let install = [r#"pools.lan={"addresses":["192.168.3.200/29"]}"#, APP];
+        expect(&[], "", &[&install, &[LAN]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn mistyped_address_of_an_only_session_is_held() {
+        let typo = r#"bgpPeers.router1.peerAddress="192.168.33.3""#;
+        expect(&[], "routers:1", &[&[ROUTED, ROUTER1, APP], &[typo]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn first_router_does_not_get_the_lan() {
+        expect(&[], "routers:1", &[&[LAN, APP], &[ROUTED, ROUTER1]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn whole_commit_picks_the_pool() {
+        expect(&[], "", &[&[LAN], &[TEAM_POOL, TEAM_APP, "order:830"]]);
+    }
+
+    #[test]
+    fn revert_of_a_failed_peer_is_applied() {
+        let wrong_asn = [ROUTER1, "bgpPeers.router1.peerASN=64502"];
+        expect(&[], "routers:1", &[&[LAN, APP], &wrong_asn, &["revert"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn grown_pool_leaves_its_neighbor_alone() {
+        let second =
+            [r#"pools.lan2={"addresses":["192.168.33.210/31"]}"#, r#"services.app={"pods":"a","pool":"lan2"}"#];
+        let grown = r#"pools.lan.addresses=["192.168.33.200-192.168.33.210"]"#;
+        expect(&[], "metallb", &[&[LAN, "l2Advertisements.all={}"], &second, &[grown]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn hold_outlasts_an_interface_that_flaps() {
+        let install = [DMZ, APP, r#"l2Advertisements.dmz.interfaces=["eth1"]"#];
+        let typo = r#"l2Advertisements.dmz.interfaces=["eht1"]"#;
+        expect(&[], "dmz:a", &[&install, &[typo], &["down:a.eth1@5s"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn deleted_speakers_return_during_a_hold() {
+        let steps: [&[&str]; 4] = [&[LAN, APP], &[ONLY_EXPOSED], &["leader-dies:0"], &["delete:daemonset"]];
+        expect(&[], "", &steps);
+    }
+
+    #[test]
+    fn planned_approval_is_accepted() {
+        let install = [LAN, "l2Advertisements.lan={}", APP];
+        expect(&[], "objects", &[&install, &["l2Advertisements.lan=null", "approve"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn hold_of_half_a_commit_has_the_planned_id_under_any_leader() {
+        let steps: [&[&str]; 3] =
+            [&[ROUTED, ROUTER1, APP], &["bgpPeers.router1=null", ROUTER2], &["approve", "leader-dies:0"]];
+        assert_eq!(expect(&[], "routers:2 objects", &steps).holds, 1);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn only_router_is_removed_after_its_death() {
+        let steps: [&[&str]; 3] = [&[ROUTED, ROUTER1, APP], &["down:router1"], &["bgpPeers.router1=null"]];
+        assert_eq!(expect(&[], "routers:1", &steps).holds, 0);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn held_placement_has_its_own_id_and_plan_ignores_the_report_of_a_deselected_node() {
+        let install = [LAN, "l2Advertisements.lan={}", r#"services.app={"pods":"b","local":true}"#];
+        let (harmless, only_a) = ("pools.lan.avoidBuggyIPs=true", r#"speakers.nodeSelector={"host":"a"}"#);
+        expect(&[], "nodes:2 objects", &[&install, &[harmless], &[only_a], &["approve"], &[ONLY_EXPOSED]]);
+    }
+
+    #[test]
+    fn dead_router_is_replaced() {
+        let steps: [&[&str]; 3] = [&[ROUTED, ROUTER1, APP], &["down:router1"], &["bgpPeers.router1=null", ROUTER2]];
+        expect(&[], "routers:2", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn hold_outlasts_a_deleted_speaker() {
+        expect(&[], "", &[&[LAN, APP], &[ONLY_EXPOSED], &["delete:speaker"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn only_session_of_a_local_service_is_guarded() {
+        let locals = [r#"services.a={"pods":"a","local":true}"#, r#"services.b={"pods":"b","local":true}"#];
+        let install = [LAN, ROUTER1, locals[0], locals[1]];
+        expect(&[], "nodes:2 routers:1", &[&install, &["bgpPeers.router1.peerASN=64502"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn draining_address_keeps_no_advertisement_for_its_whole_pool() {
+        let moved = r#"pools.lan.addresses=["192.168.33.210/31"]"#;
+        let steps: [&[&str]; 4] = [
+            &[LAN, "l2Advertisements.lan={}", APP],
+            &[moved],
+            &[r#"services.new={"pods":"a"}"#],
+            &["l2Advertisements.lan=null"],
+        ];
+        expect(&[], "objects", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn announcement_that_reaches_nobody_is_not_guarded() {
+        expect(&[], "", &[&[r#"pools.lan={"addresses":["10.0.0.0/28"]}"#, APP], &[ONLY_EXPOSED]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn plan_blames_the_edited_one_of_two_overlapping_pools() {
+        let overlap = r#"pools.lan.addresses=["192.168.44.200"]"#;
+        expect(&[], "objects", &[&[LAN], &[DMZ], &[overlap]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn deleted_history_returns_with_its_hold() {
+        expect(&[], "", &[&[LAN, APP], &[ONLY_EXPOSED], &["delete:history"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn service_of_the_speakers_returns_during_a_hold() {
+        let steps: [&[&str]; 4] = [&[LAN, APP], &[ONLY_EXPOSED], &["leader-dies:0"], &["delete:service"]];
+        expect(&[], "", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn revert_of_a_mistyped_renumbering_replaces_the_dead_address() {
+        let typo = [r#"pools.lan.addresses=["192.168.3.200/29"]"#, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
+        expect(&[], "", &[&[LAN, APP], &typo, &["revert"]]);
+    }
+}
+
 /// The faults that the product has today. Whoever corrects one expects no symptom here.
 mod known_faults {
     use super::*;
 
     #[test]
     #[ignore = "make scenarios"]
-    fn local_service_loses_its_nodes() {
-        let install = [LAN, r#"services.app={"pods":"a","local":true}"#];
-        let only_b = r#"l2Advertisements.lan.nodeSelectors=[{"matchLabels":{"host":"b"}}]"#;
-        expect(&[Symptom::Loss], "nodes:2", &[&install, &[only_b]]);
-    }
-
-    #[test]
-    fn lost_selector_publishes_a_service() {
-        expect(&[Symptom::Exposure], "", &[&[LAN, APP, ONLY_EXPOSED], &["l2Advertisements.lan.serviceSelectors=null"]]);
-    }
-
-    #[test]
-    fn corrected_range_keeps_a_dead_address() {
-        let install = [r#"pools.lan={"addresses":["192.168.3.200/29"]}"#, APP];
-        expect(&[Symptom::DeadAddress], "", &[&install, &[LAN]]);
+    fn omission_is_held_although_its_router_is_dead() {
+        let install = [LAN, ROUTER1, APP, "l2Advertisements.lan={}"];
+        expect(&[Symptom::NeedlessHold], "routers:1", &[&install, &["down:router1"], &["l2Advertisements.lan=null"]]);
     }
 
     #[test]
     #[ignore = "make scenarios"]
-    fn only_session_gets_a_mistyped_address() {
-        let typo = r#"bgpPeers.router1.peerAddress="192.168.33.3""#;
-        expect(&[Symptom::Loss], "routers:1", &[&[ROUTED, ROUTER1, APP], &[typo]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn first_router_also_gets_the_lan() {
-        expect(&[Symptom::Exposure], "routers:1", &[&[LAN, APP], &[ROUTED, ROUTER1]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn half_a_commit_picks_the_pool() {
-        expect(&[Symptom::OtherAddress], "", &[&[LAN], &[TEAM_POOL, TEAM_APP, "order:830"]]);
-    }
-
-    #[test]
-    fn revert_of_a_failed_peer_is_held() {
-        let wrong_asn = [ROUTER1, "bgpPeers.router1.peerASN=64502"];
-        expect(&[Symptom::HeldRevert], "routers:1", &[&[LAN, APP], &wrong_asn, &["revert"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn grown_pool_evicts_its_neighbor() {
-        let second =
-            [r#"pools.lan2={"addresses":["192.168.33.210/31"]}"#, r#"services.app={"pods":"a","pool":"lan2"}"#];
-        let grown = r#"pools.lan.addresses=["192.168.33.200-192.168.33.210"]"#;
-        expect(&[Symptom::WrongReady], "metallb", &[&[LAN, "l2Advertisements.all={}"], &second, &[grown]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn interface_that_flaps_applies_a_held_commit() {
-        let install = [DMZ, APP, r#"l2Advertisements.dmz.interfaces=["eth1"]"#];
-        let typo = r#"l2Advertisements.dmz.interfaces=["eht1"]"#;
-        expect(&[Symptom::Loss], "dmz:a", &[&install, &[typo], &["down:a.eth1@5s"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn hold_leaves_the_speakers_deleted() {
-        let steps: [&[&str]; 4] = [&[LAN, APP], &[ONLY_EXPOSED], &["leader-dies:0"], &["delete:daemonset"]];
-        expect(&[Symptom::Loss], "", &steps);
-    }
-
-    #[test]
-    fn planned_approval_is_refused() {
-        let install = [LAN, "l2Advertisements.lan={}", APP];
-        expect(&[Symptom::OtherOutcome], "objects", &[&install, &["l2Advertisements.lan=null", "approve"]]);
-    }
-
-    #[test]
-    fn dead_router_cannot_be_replaced() {
-        let steps: [&[&str]; 3] = [&[ROUTED, ROUTER1, APP], &["down:router1"], &["bgpPeers.router1=null", ROUTER2]];
-        expect(&[Symptom::NeedlessHold], "routers:2", &steps);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn deleted_speaker_applies_a_held_commit() {
-        expect(&[Symptom::Loss], "", &[&[LAN, APP], &[ONLY_EXPOSED], &["delete:speaker"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn staged_rollout_resets_the_only_session_of_a_local_service() {
-        let locals = [r#"services.a={"pods":"a","local":true}"#, r#"services.b={"pods":"b","local":true}"#];
-        let install = [LAN, ROUTER1, locals[0], locals[1]];
-        expect(&[Symptom::Loss], "nodes:2 routers:1", &[&install, &["bgpPeers.router1.peerASN=64502"]]);
+    fn history_misses_the_outage_of_an_approved_class() {
+        expect(&[Symptom::WrongHistory], "", &[&[LAN, APP], &[r#"loadBalancerClass="other""#], &["approve"]]);
     }
 
     #[test]
@@ -249,25 +336,6 @@ mod known_faults {
 
     #[test]
     #[ignore = "make scenarios"]
-    fn draining_address_keeps_an_advertisement_for_its_whole_pool() {
-        let moved = r#"pools.lan.addresses=["192.168.33.210/31"]"#;
-        let steps: [&[&str]; 4] = [
-            &[LAN, "l2Advertisements.lan={}", APP],
-            &[moved],
-            &[r#"services.new={"pods":"a"}"#],
-            &["l2Advertisements.lan=null"],
-        ];
-        expect(&[Symptom::Exposure], "objects", &steps);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn announcement_that_reaches_nobody_is_guarded() {
-        expect(&[Symptom::NeedlessHold], "", &[&[r#"pools.lan={"addresses":["10.0.0.0/28"]}"#, APP], &[ONLY_EXPOSED]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
     fn plan_takes_a_held_release_as_done() {
         let install = [LAN, DMZ, APP, r#"onRemoval="Release""#];
         expect(&[Symptom::OtherAddress], "dmz:a", &[&install, &["pools.dmz=null"], &["revert"]]);
@@ -275,34 +343,7 @@ mod known_faults {
 
     #[test]
     #[ignore = "make scenarios"]
-    fn plan_blames_the_other_of_two_overlapping_pools() {
-        let overlap = r#"pools.lan.addresses=["192.168.44.200"]"#;
-        expect(&[Symptom::OtherOutcome], "objects", &[&[LAN], &[DMZ], &[overlap]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
     fn stack_stays_ready_without_the_only_interface_of_a_subnet() {
         expect(&[Symptom::WrongReady], "dmz:a", &[&[DMZ, APP], &["down:a.eth1"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn deleted_history_forgets_a_hold() {
-        expect(&[Symptom::WrongHistory], "", &[&[LAN, APP], &[ONLY_EXPOSED], &["delete:history"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn hold_leaves_the_speakers_service_deleted() {
-        let steps: [&[&str]; 4] = [&[LAN, APP], &[ONLY_EXPOSED], &["leader-dies:0"], &["delete:service"]];
-        expect(&[Symptom::WrongCondition], "", &steps);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn revert_of_a_mistyped_renumbering_keeps_the_dead_address() {
-        let typo = [r#"pools.lan.addresses=["192.168.3.200/29"]"#, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
-        expect(&[Symptom::DeadAddress, Symptom::NotRestored], "", &[&[LAN, APP], &typo, &["revert"]]);
     }
 }

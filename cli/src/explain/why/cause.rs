@@ -1,12 +1,33 @@
 //! Sums a chain up, and finds the broken link from which the others follow.
 
 use crds::announcement::AnnouncementReason;
+use crds::condition::{self, ConditionType};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::chain::{Cause, Chain, Link, State};
 
 /// The steps in the order in which one breaks the next. No node announces a Service without pods, or without a session.
-const ORDER: [&str; 9] =
-    ["Operator", "Service", "Address", "Pool", "Advertisement", "Pods", "Endpoints", "Peer", "Node"];
+const ORDER: [&str; 10] =
+    ["Operator", "Commit", "Service", "Address", "Pool", "Advertisement", "Pods", "Endpoints", "Peer", "Node"];
+
+/// Puts a held or invalid commit first, if the chain breaks at a step that the configuration decides. That commit may be
+/// the repair, and nothing else that the user commits takes effect before it.
+pub(super) fn add_refused_commit(chain: &mut Chain, stack: &[Condition]) {
+    let Some(refusal) = condition::get(stack, ConditionType::ConfigurationValid).filter(|it| it.status == "False")
+    else {
+        return;
+    };
+    let breaks_at =
+        |steps: &[&str]| chain.links.iter().any(|link| link.state == State::Broken && steps.contains(&link.step));
+    if !chain.announced
+        && breaks_at(&["Address", "Pool", "Advertisement", "Peer", "Node"])
+        && !breaks_at(&["Service", "Pods", "Endpoints"])
+    {
+        chain
+            .links
+            .insert(0, Link::broken("Commit", format!("the last commit is not active: {}", refusal.message), None));
+    }
+}
 
 /// Sets the summary and the cause. Of the broken links, only the cause keeps its fix.
 pub(super) fn conclude(chain: &mut Chain) {
@@ -70,6 +91,18 @@ mod tests {
         let chain = concluded(&[("Node", Some("check")), ("Endpoints", None), ("Pods", Some("compare"))]);
         assert_eq!(chain.cause.unwrap().message, "Pods");
         assert_eq!(Vec::from_iter(chain.links.into_iter().filter_map(|link| link.fix)), ["compare"]);
+    }
+
+    #[test]
+    fn refused_commit_is_the_cause_unless_the_service_lacks_pods() {
+        let stack = [condition::condition(ConditionType::ConfigurationValid, false, "WouldWithdraw", "held")];
+        for (steps, cause) in [(&["Peer"][..], "the last commit is not active: held"), (&["Node", "Pods"], "Pods")] {
+            let links = steps.iter().map(|step| Link::broken(step, *step, Some("check")));
+            let mut chain = Chain::new(String::new(), links.collect(), Vec::new());
+            add_refused_commit(&mut chain, &stack);
+            conclude(&mut chain);
+            assert_eq!(chain.cause.unwrap().message, cause);
+        }
     }
 
     #[test]

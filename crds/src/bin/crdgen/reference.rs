@@ -121,8 +121,8 @@ fn type_name(field: &JSONSchemaProps) -> String {
         (_, Some(name), _) => name.to_owned(),
         _ if field.additional_properties.is_some() => "map".to_owned(),
         (_, _, Some(name)) => name.clone(),
-        // A structural schema omits the type only for `x-kubernetes-int-or-string`.
-        (_, _, None) => "integer or string".to_owned(),
+        (_, _, None) if field.x_kubernetes_int_or_string == Some(true) => "integer or string".to_owned(),
+        (_, _, None) => "string, or list of string".to_owned(),
     }
 }
 

@@ -41,6 +41,9 @@ mod remarks;
 mod settings;
 mod snapshot;
 
+/// How long after a Service its pool may arrive. Flux and Helm apply Services before custom resources.
+const PICK_AGAIN_SECONDS: i64 = 30;
+
 /// Decides which Service holds which address.
 #[derive(Debug, Default)]
 pub struct Allocator {
@@ -100,6 +103,23 @@ impl Allocator {
         }
     }
 
+    /// Postpones or resumes the decisions for new Services. Returns whether they have resumed.
+    pub fn wait_for_pools(&mut self, waits: bool) -> bool {
+        let resumes = mem::replace(&mut self.settings.waits_for_pools, waits) && !waits;
+        if resumes {
+            let new =
+                self.registry.records.iter().filter(|record| record.facts.load_balancer && record.holds_nothing());
+            self.registry.schedule.add_all(new.map(|record| &record.facts));
+        }
+        resumes
+    }
+
+    /// Lets the next round replace the addresses that lbstack has just picked, and that no node has announced. Call it
+    /// when the pools have changed.
+    pub fn pick_again(&mut self, now: Timestamp) {
+        self.settings.picks_again_since.get_or_insert(now.as_second() - PICK_AGAIN_SECONDS);
+    }
+
     /// Replaces the set of addresses that `source` blocks.
     pub fn block(&mut self, source: Blocker, addresses: BTreeSet<IpAddr>) {
         self.registry.block(source, addresses);
@@ -153,6 +173,11 @@ impl Allocator {
     #[must_use]
     pub fn tentative(&self, key: &ServiceKey) -> Vec<Tentative> {
         self.held(key).filter_map(|address| self.registry.trials.stored(address)).collect()
+    }
+
+    /// The addresses of a Service that have never worked, which its condition must store too.
+    pub fn unused(&self, key: &ServiceKey) -> impl Iterator<Item = IpAddr> {
+        self.held(key).filter(|address| self.registry.unused.contains(address))
     }
 
     /// The foreign host because of which `address` is being replaced.
@@ -294,6 +319,9 @@ impl Allocator {
         self.decide_in_order(named, now, &mut allocations);
         self.decide_in_order(unnamed, now, &mut allocations);
         self.exchanges.advance(&mut self.registry, &self.settings);
+        if !self.settings.waits_for_speakers {
+            self.settings.picks_again_since = None;
+        }
         allocations
     }
 

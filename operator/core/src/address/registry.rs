@@ -33,6 +33,7 @@ pub(super) mod records;
 pub(super) mod schedule;
 pub(super) mod sharing;
 mod trials;
+mod unused;
 
 /// The number of partners that a condition names. Further partners come and go without changing any message.
 pub(super) const NAMED_PARTNERS: usize = 5;
@@ -46,6 +47,8 @@ pub(super) struct Registry {
     pub(super) audiences: Audiences,
     pub(super) addresses: Addresses,
     pub(super) trials: Trials,
+    /// The addresses that have never worked.
+    pub(super) unused: BTreeSet<IpAddr>,
     pub(super) schedule: Schedule,
 }
 
@@ -136,6 +139,7 @@ impl Registry {
         }
         if holders.is_empty() {
             self.addresses.holders.remove(&address);
+            self.unused.remove(&address);
             // An address that a foreign host uses is retained for that host, so that it is allocated last.
             let host = self.trials.forget(address);
             let host = host.map(|host| ServiceKey::new(FOREIGN_HOSTS, host.mac().unwrap_or("unknown")));

@@ -63,6 +63,11 @@ impl Controller {
         }
     }
 
+    /// Writes the history again, after someone has deleted its ConfigMap.
+    pub(super) fn handle_deletion(&mut self) {
+        self.write_at.at(self.not_before);
+    }
+
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
         if self.client.is_waiting() {
             return None;

@@ -30,7 +30,7 @@ use crate::time::Now;
 use announcements::AnnouncementTracker;
 use burst::Burst;
 use clock::Clock;
-use crds::SpeakerStatus;
+use crds::{Configuration, IPAddressPoolSpec, SpeakerStatus};
 use event_queue::EventQueue;
 use first_reports::{FirstReports, SUBNET_TIMEOUT};
 use holdings::HoldingsPublisher;
@@ -126,14 +126,15 @@ impl Controller {
     }
 
     /// Follows the stack controller. Returns whether it has published another configuration.
-    pub(super) fn handle_published(&mut self, published: &Published, now: Instant) -> bool {
+    pub(super) fn handle_published(&mut self, published: &Published, now: Now) -> bool {
+        let Now { instant: now, wall } = now;
         if self.is_paused() != published.is_paused {
             tracing::info!(is_paused = published.is_paused, "checked for MetalLB's controller");
             self.must_allocate = true;
         }
         let previous = self.published.replace(published.clone());
         let configuration = &published.configuration;
-        if previous.is_some_and(|previous| Arc::ptr_eq(&previous.configuration, configuration)) {
+        if previous.as_ref().is_some_and(|previous| Arc::ptr_eq(&previous.configuration, configuration)) {
             return false;
         }
 
@@ -142,6 +143,11 @@ impl Controller {
         self.must_allocate = true;
         self.sync.configuration = Some(number);
         self.allocator.configure(configuration);
+        // A predicted commit arrives whole, and at an unknown time.
+        let former = previous.map(|previous| previous.configuration);
+        if self.is_live && former.is_none_or(|former| !offered(&former).eq(offered(configuration))) {
+            self.allocator.pick_again(wall);
+        }
         self.observation.configure(&configuration.content);
         self.announcements.skips_probes = configuration.content.skips_probes;
         self.announcements.pools.clone_from(&configuration.content.pools);
@@ -156,6 +162,11 @@ impl Controller {
             self.first_reports.subnet_timeout.at(now + SUBNET_TIMEOUT);
         }
         true
+    }
+
+    /// Gives no new Service an address while the pools are about to change.
+    pub(super) fn await_pools(&mut self, are_pending: bool) {
+        self.must_allocate |= self.allocator.wait_for_pools(are_pending);
     }
 
     /// Takes the stored ledger, or later the entries that another writer has added to it.
@@ -487,6 +498,7 @@ impl Controller {
         let Some(allocation) = &record.allocation else { return };
         let tentative = self.allocator.tentative(&key);
         let desired = DesiredStatus::of(allocation, &tentative, record.announced.as_ref(), &record.observed)
+            .with_unused(self.allocator.unused(&key))
             .with_reachability(&record.reachable);
         let Some(change) = desired.change(&record.observed, now.wall) else {
             record.requested = None;
@@ -502,6 +514,12 @@ impl Controller {
         self.outputs.push_back(Output::WriteStatus(Box::new(write)));
         self.pending_writes += 1;
     }
+}
+
+/// The pools of a configuration, without what only drains.
+fn offered(configuration: &Configuration) -> impl Iterator<Item = (&String, &IPAddressPoolSpec)> {
+    let pools = configuration.content.pools.iter().filter(|pool| !pool.spec.addresses.is_empty());
+    pools.map(|pool| (&pool.name, &pool.spec))
 }
 
 /// Whether the last observed version of a Service has the type `LoadBalancer`.

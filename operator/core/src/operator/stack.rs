@@ -15,6 +15,7 @@ mod node_rules;
 mod observe;
 mod obstacles;
 mod own_pod;
+mod pool_changes;
 mod reconcile;
 mod report;
 mod source;
@@ -41,6 +42,7 @@ use cache::Cache;
 use crds::names::object::{CONFIGURATION, CONFIGURATION_COPY, SPEAKER};
 use crds::{Configuration, LoadBalancerStackSpec, SpeakerStatus};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pool_changes::PoolChanges;
 use reconcile::Reconcile;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +53,8 @@ use tracing::Span;
 
 /// The delay after an input, so that a burst of changes causes one reconcile.
 const DEBOUNCE: Duration = Duration::from_millis(20);
+/// How long a new leader waits for all lists before it acts on incomplete data.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 /// The default of `spec.interval`.
 const INTERVAL: Duration = Duration::from_secs(600);
 
@@ -66,6 +70,9 @@ pub(super) struct Controller {
     resync_at: Wake,
     failures: u32,
     watches: BTreeSet<Watched>,
+    pool_changes: PoolChanges,
+    /// Until then, statuses and new Services wait for the first list of each kind.
+    lists_due: Instant,
 
     /// `None` until the Service controller has completed its initial sync.
     holdings: Option<Arc<Holdings>>,
@@ -144,6 +151,8 @@ impl Controller {
             resync_at: Wake::default(),
             failures: 0,
             watches: BTreeSet::new(),
+            pool_changes: PoolChanges::default(),
+            lists_due: now.instant + SYNC_TIMEOUT,
             holdings: None,
             fast_failover: ConditionUpdate::Unchanged,
             active: None,
@@ -156,7 +165,7 @@ impl Controller {
             gone_since: None,
             remembered: Remembered::default(),
             node_rules: node_rules::Permission::default(),
-            reporter: report::Reporter::new(now.instant),
+            reporter: report::Reporter::new(now.instant + SYNC_TIMEOUT),
         };
         Watched::FROM_START.into_iter().for_each(|watched| controller.watch(watched));
         controller
@@ -174,7 +183,15 @@ impl Controller {
         self.running.is_some()
     }
 
+    /// Whether the pools may be about to change.
+    pub(super) const fn has_pending_pools(&self) -> bool {
+        self.pool_changes.are_pending()
+    }
+
     pub(super) fn handle_update(&mut self, update: Update, now: Now) {
+        if let Update::Watched(watched, event) = &update {
+            self.pool_changes.handle_event(&self.context.cache, *watched, event);
+        }
         if self.is_reconciling() {
             return self.defer(update);
         }
@@ -188,7 +205,7 @@ impl Controller {
             Update::Slices(slices) => cache.update_slices(&slices),
             Update::Other => true,
         };
-        if needs_reconcile {
+        if needs_reconcile || self.pool_changes.is_unread {
             self.next_span.get_or_insert_with(reconcile_span);
             self.context.wake.at(now.instant + DEBOUNCE);
         }
@@ -257,6 +274,7 @@ impl Controller {
             self.remembered = Remembered::default();
         }
         self.publish_stored();
+        self.pool_changes.begin_reconcile();
         let span = self.next_span.take().unwrap_or_else(reconcile_span);
         span.clone().in_scope(|| self.begin(span))
     }

@@ -1,6 +1,7 @@
 //! Applies [`resolved::paths`] to a configuration, and to the Nodes and Services of a cluster.
 //!
-//! It assumes that the nodes are healthy and that the Services have endpoints on all of them.
+//! It assumes that the nodes are healthy and that the Services have endpoints on all of them. `working` then removes the
+//! paths that the cluster reports as broken.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,13 +19,16 @@ use serde_json::{Value, json};
 
 use super::{Advertisement, Path, Peer, Reach, Way};
 use crate::address::ServiceKey;
-use crate::cluster::{self, placement};
+use crate::cluster::{self, Progress, placement};
 
 mod exposures;
 mod losses;
 mod obstacles;
+mod working;
 
 pub use losses::{Comparison, Loss};
+use working::Fault;
+pub(crate) use working::{PathReports, Stake};
 
 /// The Services that hold an address, with their labels.
 pub type Holders<'k> = [(&'k ServiceKey, Labels)];
@@ -42,8 +46,8 @@ pub struct Node {
     pub taints: Vec<cluster::Taint>,
     /// Whether it is in service.
     pub state: NodeState,
-    /// The peers with which it has no working session that uses the active settings.
-    pub unproved_peers: BTreeSet<String>,
+    /// The sessions that its speaker reports, by the name of the active peer.
+    pub sessions: BTreeMap<String, Progress>,
 }
 
 /// Whether a node is in service.
@@ -52,7 +56,7 @@ pub enum NodeState {
     /// It is Ready.
     #[default]
     Serving,
-    /// It is Ready, and cordoned, drained or being deleted.
+    /// It is Ready, and drained or being deleted.
     Leaving,
     /// It is NotReady, or its speaker was declared dead.
     Down,
@@ -63,10 +67,10 @@ impl Node {
     /// speaker outlasts such a taint, and the change did not cause it.
     #[must_use]
     pub fn new(node: &cluster::Node, interfaces: Option<Vec<MemberInterface>>, pod: &Value) -> Self {
-        let state = match (node.is_ready, node.is_counted()) {
+        let state = match (node.is_ready, node.is_leaving) {
             (false, _) => NodeState::Down,
-            (true, false) => NodeState::Leaving,
-            (true, true) => NodeState::Serving,
+            (true, true) => NodeState::Leaving,
+            (true, false) => NodeState::Serving,
         };
         let taints = node.taints.iter().filter(|taint| placement::is_tolerated(taint, pod)).cloned().collect();
         Self { name: node.name.clone(), labels: node.labels.clone(), interfaces, taints, state, ..Self::default() }
@@ -101,7 +105,7 @@ pub struct SpeakerNodes<'r> {
 struct Speaker<'r> {
     name: &'r str,
     state: NodeState,
-    unproved_peers: BTreeSet<String>,
+    sessions: BTreeMap<String, Progress>,
     labels: Labels,
     /// The exclude label keeps the node from announcing.
     is_excluded: bool,
@@ -121,7 +125,7 @@ impl<'r> SpeakerNodes<'r> {
         let speaker = |node: &&'r Node| Speaker {
             name: &node.name,
             state: node.state,
-            unproved_peers: node.unproved_peers.clone(),
+            sessions: node.sessions.clone(),
             labels: node.labels.clone().into_iter().collect(),
             is_excluded: !settings.ignore_exclude_label && node.labels.contains_key(label::EXCLUDE_FROM_LOAD_BALANCERS),
             interfaces: node.interfaces.as_deref().map(|reported| interfaces(reported, &excluded)),
@@ -149,7 +153,7 @@ impl Speaker<'_> {
         let interfaces = self.interfaces.iter().flatten().map(|(it, subnets)| paths::Interface {
             name: &it.name,
             subnets,
-            // A link that is down will return, so it must not let a change through.
+            // A link that is down still shows where the subnet is.
             carrier: true,
             default_route: it.default_route || self.has_only_names,
         });
@@ -186,6 +190,8 @@ pub struct Announcement<'r> {
     /// The ways by which at least one node announces it.
     pub ways: BTreeSet<Way<'r>>,
     outlets: Vec<Outlet<'r>>,
+    /// The outlets that the configuration has, but that do not work.
+    broken: Vec<(Outlet<'r>, Fault)>,
     paths: Rc<Paths<'r>>,
 }
 
@@ -199,7 +205,7 @@ impl Announcement<'_> {
 }
 
 /// An interface or a session on which one node may announce an address.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Outlet<'r> {
     speaker: &'r Speaker<'r>,
     via: Via<'r>,
@@ -243,7 +249,7 @@ impl<'r> Announcers<'r> {
             let advertisements = layer2.chain(paths.bgp.advertisements.iter().map(|at| self.bgp[*at])).collect();
             let outlets = self.outlets(&paths);
             let ways = outlets.iter().map(|outlet| outlet.via.way()).collect();
-            Rc::new(Announcement { advertisements, ways, outlets, paths })
+            Rc::new(Announcement { advertisements, ways, outlets, broken: Vec::new(), paths })
         }))
     }
 

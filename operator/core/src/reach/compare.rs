@@ -5,9 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crds::configuration::{SpeakerPlacement, SpeakerSettings};
-use resolved::{Family, PeerAsn, PeerConfig};
+use crds::speaker::Protocol;
+use resolved::{Family, PeerAsn, PeerConfig, Selector};
 
-use super::{Path, Peer, Reach, Way};
+use super::{Advertisement, Path, Peer, Reach, Way};
 
 /// The ways that addresses of one family can lose when they pass from a pool of the old configuration to one of the new.
 #[must_use]
@@ -42,6 +43,32 @@ fn covers(wider: Path<'_, '_>, narrower: Path<'_, '_>) -> bool {
     includes(&wider.advertisement.services, &narrower.advertisement.services)
         && nodes.all(|(wider, narrower)| includes(wider, narrower))
         && wider.interfaces().includes(narrower.interfaces())
+}
+
+/// Whether a change drops a list by which an advertisement left something out, or sends a pool with an implicit
+/// advertisement to a first router that has advertisements of its own.
+#[must_use]
+pub fn may_widen(old: &Reach<'_>, new: &Reach<'_>) -> bool {
+    let drops_limit = |earlier: &Advertisement<'_>, later: &Advertisement<'_>| {
+        (later.selects_all_pools() && !earlier.selects_all_pools())
+            || (later.listed_peers().is_empty() && !earlier.listed_peers().is_empty())
+            || drops_requirement(&earlier.services, &later.services)
+            || (earlier.protocol() == Protocol::Bgp && drops_requirement(&earlier.nodes, &later.nodes))
+    };
+    let drops_list =
+        |earlier: &Advertisement<'_>| new.namesake(earlier).is_some_and(|later| drops_limit(earlier, later));
+    let has_routed = |is_default: bool| new.of_protocol(Protocol::Bgp).any(|it| it.is_default() == is_default);
+    old.advertisements.iter().any(drops_list) || (old.peers.is_empty() && has_routed(true) && has_routed(false))
+}
+
+/// Whether a list of selectors is gone, or one of them has only lost lines.
+pub(crate) fn drops_requirement(earlier: &[Selector], later: &[Selector]) -> bool {
+    let is_part_of = |part: &Selector, whole: &Selector| {
+        part.requirements.len() < whole.requirements.len()
+            && part.requirements.iter().all(|it| whole.requirements.contains(it))
+    };
+    let mut added = later.iter().filter(|selector| !earlier.contains(selector));
+    (later.is_empty() && !earlier.is_empty()) || added.any(|part| earlier.iter().any(|whole| is_part_of(part, whole)))
 }
 
 /// Whether every session with a peer survives a change, or returns without a change on the router.

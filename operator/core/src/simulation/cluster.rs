@@ -14,6 +14,7 @@ use crate::operator::{
     Caller, Input, ListEvent, ObservedService, Prediction, Request, Setup, StatusWrite, Target, Verb, WriteResult,
 };
 use crate::stack::children::config_maps;
+use crate::stack::children::daemonset::{self, OwnPod};
 use crate::stack::configuration::Evaluation;
 use crate::stack::configuration::active::Stored;
 use crate::stack::configuration::guard::Hold;
@@ -23,7 +24,6 @@ use crate::stack::status::kstatus::CROSS_OBJECT_DEBOUNCE;
 use crate::time::Now;
 use crds::LoadBalancerStack;
 use crds::condition::{ConditionType, condition};
-use crds::configuration::Turns;
 use crds::names::object::{CONFIGURATION, LEDGER, SPEAKER};
 use crds::names::{annotation, field_manager};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -99,8 +99,13 @@ impl Cluster {
 
         let owner = Owner { name: crds::schema::stack_crd_name(), uid: String::new() };
         let ownership = Ownership { namespace: self.namespace.clone(), stack: None, owner };
-        self.store.apply(ownership.child(Kind::DaemonSet, SPEAKER, json!({})).object);
-        for child in config_maps(&ownership, configuration, &Turns::default()) {
+        // A node that the placement has left out may still have the report of its last speaker.
+        let speakers = match &inputs.annex.speakers {
+            Some(accepted) => daemonset::speakers(&ownership, &accepted.settings, &OwnPod::default()),
+            None => ownership.child(Kind::DaemonSet, SPEAKER, json!({})),
+        };
+        self.store.apply(speakers.object);
+        for child in config_maps(&ownership, configuration, &inputs.annex) {
             self.store.apply(child.object);
         }
         self.applied.push(Target::typed::<LoadBalancerStack>(&self.namespace, "lbstack"));

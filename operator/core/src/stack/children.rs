@@ -12,8 +12,8 @@ pub mod passwords;
 pub mod plan;
 
 use crate::stack::configuration::active::write_below_start;
+use crate::stack::configuration::annex::Annex;
 use crate::stack::object::{Child, Kind, Ownership};
-use crds::configuration::Turns;
 use crds::names::{label, object};
 use crds::stack::SpeakersSpec;
 use crds::{CommunitySpec, Configuration, LoadBalancerStackSpec};
@@ -45,14 +45,12 @@ pub(super) fn materialised(ownership: &Ownership, spec: &LoadBalancerStackSpec) 
 
 /// The copy of `configuration`, and the ConfigMap that activates it. They have no stack label, so that they survive
 /// renaming the stack.
-pub(crate) fn config_maps(ownership: &Ownership, configuration: &Configuration, turns: &Turns) -> Vec<Child> {
+pub(crate) fn config_maps(ownership: &Ownership, configuration: &Configuration, annex: &Annex) -> Vec<Child> {
     // This cannot fail, because the type has only string keys and no floating-point numbers.
     let text = serde_json::to_string(configuration).unwrap_or_default();
     let ownership = Ownership { stack: None, ..ownership.clone() };
     let mut data = json!({object::CONFIGURATION_KEY: text});
-    if !turns.nodes.is_empty() {
-        data[object::TURNS_KEY] = json!(turns).to_string().into();
-    }
+    annex.write(&mut data);
     if let Some(below_start) = write_below_start(&configuration.content) {
         data[object::BELOW_START_KEY] = below_start.into();
     }

@@ -3,6 +3,7 @@
 
 pub mod accept;
 pub mod active;
+pub mod annex;
 pub mod approval;
 pub mod guard;
 pub mod metallb;
@@ -23,6 +24,7 @@ use crate::json;
 use crds::LoadBalancerStackSpec;
 use crds::condition::Reason;
 use crds::configuration::{Configuration, Content, Origin};
+use crds::stack::Approved;
 use std::collections::BTreeSet;
 
 /// The namespace in the install manifests.
@@ -78,10 +80,17 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    /// The value of `spec.approved`, if the stack is valid and has one.
+    /// The IDs in `spec.approved`. An invalid stack has none.
     #[must_use]
-    pub fn approved(&self) -> Option<&str> {
-        self.spec.as_ref()?.approved.as_deref().map(str::trim).filter(|given| !given.is_empty())
+    pub fn approved(&self) -> Vec<&str> {
+        self.spec.iter().flat_map(|spec| &spec.approved).flat_map(Approved::ids).collect()
+    }
+
+    /// Whether the stack approves replacing `active` by `wanted`.
+    #[must_use]
+    pub fn approves(&self, active: &Content, wanted: &Content) -> bool {
+        let given = self.approved();
+        !given.is_empty() && approval::accepted_ids(active, wanted).iter().any(|id| given.contains(&id.as_str()))
     }
 
     /// Keeps the whole active configuration, passwords included. A valid direct object gets no result, because its

@@ -6,6 +6,7 @@ mod moving;
 mod publishing;
 mod renumber;
 mod subnets;
+mod whole_commit;
 
 use super::cluster::*;
 use super::objects::*;

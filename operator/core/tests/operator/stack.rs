@@ -316,7 +316,7 @@ fn the_configuration_does_not_change_before_the_holdings_are_known() {
     cluster.settle();
     cluster.kill();
     cluster.put_service("shop", &["192.0.2.1"]);
-    cluster.set_spec(json!({"pools": []}));
+    cluster.set_spec(json!({"pools": [{"name": "b", "addresses": ["198.51.100.0/28"]}]}));
     // The initial sync of the Service controller needs the ledger.
     cluster.inject("get ConfigMap/lbstack-ledger", Fault::Hang);
     cluster.start();

@@ -16,7 +16,9 @@ use std::time::{Duration, Instant};
 
 use pauses::Throttle;
 
-use super::election::{Announcements, Explanations, Owners, UnservedByAddress, explain, find_unserved};
+use super::election::{
+    Announcements, Explanations, Owners, PodNodes, UnservedByAddress, explain, find_pod_nodes, find_unserved,
+};
 use super::ownership::{Change, Election, Ownership};
 use super::responder::{self, Members};
 use crate::fitness::{Assessment, Cause};
@@ -29,6 +31,7 @@ use crate::view::{InterfaceName, Link, MemberRecord, NodeName, SegmentId, View};
 
 mod links;
 mod plan;
+mod requests;
 mod route_probes;
 mod takeover_cause;
 mod unused;
@@ -36,6 +39,7 @@ mod unused;
 use links::LostInterface;
 use plan::Assignment;
 pub use plan::{InterfacePlan, Plan, Takeover};
+use requests::OffSubnetRequests;
 use route_probes::RouteProbes;
 pub use route_probes::{ConflictProbe, ConflictProbes};
 pub use takeover_cause::TakeoverCause;
@@ -91,6 +95,10 @@ pub struct Report {
     pub explanations: Explanations,
     /// The Services that get no traffic even if their address is announced.
     pub unserved: UnservedByAddress,
+    /// The nodes with the pods of each address that has a `Local` Service.
+    pub pod_nodes: PodNodes,
+    /// The addresses that this node answers for outside its subnets, and that no host has asked it for.
+    pub unasked: AddressSet,
     /// This node's interfaces that are on a segment with Service addresses and have no carrier.
     pub without_carrier: Vec<InterfaceName>,
     /// The foreign hosts that use or claim addresses of this node.
@@ -120,6 +128,7 @@ pub struct Report {
 pub struct Announcer {
     ownership: Ownership,
     route_probes: RouteProbes,
+    requests: OffSubnetRequests,
     unused: UnusedAddresses,
     lost_interface: LostInterface,
     phase: Phase,
@@ -148,6 +157,7 @@ struct Emitted {
     hand_over: AddressSet,
     explanations: Explanations,
     unserved: UnservedByAddress,
+    pod_nodes: PodNodes,
 }
 
 /// The facts outside the view that concern every address.
@@ -166,6 +176,7 @@ impl Announcer {
         Self {
             ownership: Ownership::default(),
             route_probes: RouteProbes::default(),
+            requests: OffSubnetRequests::default(),
             unused: UnusedAddresses::default(),
             lost_interface: LostInterface::default(),
             phase: Phase::Serving,
@@ -211,6 +222,7 @@ impl Announcer {
         self.ownership
             .handle_election(&Election { view, owners, addresses, elected, reported, owners_unverified }, now);
         self.route_probes.handle_election(elected, addresses);
+        self.requests.handle_election(elected, addresses);
         // A preemption that has failed starts again in the next election.
         if owners.yielded.iter().any(|address| !elected.announces(*address)) {
             self.batch_ends = Some(now + EVENT_BATCH);
@@ -224,10 +236,13 @@ impl Announcer {
         emitted.announcements = Some(announcements.clone());
         explain(&mut emitted.explanations, view, &announcements, addresses);
         find_unserved(&mut emitted.unserved, view, &emitted.elected, addresses);
+        find_pod_nodes(&mut emitted.pod_nodes, view, addresses);
         self.outputs.push_back(Output::Report(Box::new(Report {
             explanations: emitted.explanations.clone(),
             lost_interface_for: self.lost_interface.handle_report(view, reported, &announcements),
             unserved: emitted.unserved.clone(),
+            pod_nodes: emitted.pod_nodes.clone(),
+            unasked: self.requests.unasked.clone(),
             without_carrier: member_table::without_carrier_on(record, segments),
             foreign_hosts: self.ownership.foreign_hosts(),
             route_probes: self.route_probes.results.clone(),
@@ -255,6 +270,11 @@ impl Announcer {
             self.ownership.revisit([address]);
             self.batch_ends.get_or_insert(now + EVENT_BATCH);
             return;
+        }
+        if let responder::Output::Asked { address } = *event
+            && self.requests.handle_request(address)
+        {
+            self.batch_ends.get_or_insert(now + EVENT_BATCH);
         }
 
         let needs_election = match self.ownership.handle_event(event, now) {
@@ -343,6 +363,7 @@ impl Announcer {
             previous,
             elected,
             hand_over,
+            unasked: &self.requests.unasked,
             ownership: &self.ownership,
             route_probes: &self.route_probes,
             silent_on,

@@ -20,12 +20,15 @@ mod address;
 mod affinity;
 mod explain;
 mod node_address;
+mod pod_nodes;
 mod probers;
 mod rendezvous;
 mod unserved;
 
 pub use explain::Explanations;
 pub(super) use explain::explain;
+pub use pod_nodes::PodNodes;
+pub(super) use pod_nodes::find_pod_nodes;
 pub(super) use unserved::find_unserved;
 pub use unserved::{Cause, Unserved, UnservedByAddress};
 

@@ -345,6 +345,7 @@ fn subject(event: &Output) -> Option<IpAddr> {
         | Output::Yielded { address, .. }
         | Output::HandedOver { address, .. } => Some(address),
         Output::Unused { .. }
+        | Output::Asked { .. }
         | Output::Send { .. }
         | Output::Join { .. }
         | Output::Leave { .. }

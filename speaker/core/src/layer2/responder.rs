@@ -86,6 +86,8 @@ pub struct Wanted {
     pub hand_over: AddressSet,
     /// The routers that must learn of each takeover.
     pub gateways: Gateways,
+    /// The addresses for which each request of a foreign host is reported as [`Output::Asked`].
+    pub unasked: AddressSet,
 }
 
 /// How the responder takes a wanted address that it does not answer for yet.
@@ -118,6 +120,7 @@ pub struct Responder {
     /// [`Wanted::answer`] of the last call.
     last_wanted: SharedMap<IpAddr, Take>,
     gateways: Gateways,
+    unasked: AddressSet,
     addresses: Addresses,
     claims: Claims,
     probe_pacer: ProbePacer,
@@ -146,6 +149,7 @@ impl Responder {
             state: State::Serving,
             last_wanted: SharedMap::default(),
             gateways: Gateways::default(),
+            unasked: AddressSet::default(),
             addresses: Addresses::default(),
             claims: Claims::default(),
             probe_pacer: ProbePacer::default(),
@@ -167,6 +171,7 @@ impl Responder {
         let (gone, new) = self.compare(wanted);
         self.last_wanted = wanted.answer.clone();
         self.gateways.clone_from(&wanted.gateways);
+        self.unasked.clone_from(&wanted.unasked);
         for address in gone {
             self.release(address, wanted.hand_over.contains(&address), now);
         }
@@ -579,6 +584,9 @@ impl Responder {
         match mode {
             Some(mode) => self.send(request.reply(ours, mode), address, FrameKind::Reply),
             None => self.outputs.push(Output::Dropped(DropReason::NotAnswered)),
+        }
+        if self.unasked.contains(&address) && !request.is_probe() && !self.members.others.contains(&sender) {
+            self.outputs.push(Output::Asked { address });
         }
     }
 

@@ -8,8 +8,9 @@ use std::time::Instant;
 use crds::speaker::{MemberRecord, NodeAddress, Warning};
 use speaker_core::Mac;
 use speaker_core::fitness::Cause;
+use speaker_core::incremental::AddressSet;
 use speaker_core::layer2::announcer::Report;
-use speaker_core::layer2::election::{Announcements, Explanations, UnservedByAddress};
+use speaker_core::layer2::election::{Announcements, Explanations, PodNodes, UnservedByAddress};
 use speaker_core::membership::MembershipState;
 use speaker_core::nodes::lives::{FailedNodes, Failure};
 use speaker_core::view::{InterfaceName, Liveness, NodeName, View};
@@ -63,6 +64,9 @@ pub(crate) struct Decision {
     pub(crate) marks_pods: bool,
     /// The Services that get no traffic even if their address is announced.
     pub(crate) unserved: UnservedByAddress,
+    pub(crate) pod_nodes: PodNodes,
+    /// The addresses that this node answers for outside its subnets, and that no host has asked it for.
+    pub(crate) unasked: AddressSet,
     /// The interfaces that are on a segment with Service addresses and have no carrier.
     pub(crate) without_carrier: Vec<InterfaceName>,
     /// Why gossip is disabled on this speaker.
@@ -102,6 +106,8 @@ impl Decision {
             failed_nodes: Vec::new(),
             marks_pods: report.view.configuration.settings.fast_failover.pods,
             unserved: report.unserved.clone(),
+            pod_nodes: report.pod_nodes.clone(),
+            unasked: report.unasked.clone(),
             without_carrier: report.without_carrier.clone(),
             gossip_disabled: membership.disabled_reason().cloned(),
             suspect_settings: None,

@@ -60,6 +60,7 @@ impl EventLog {
             | Output::Leave { .. }
             | Output::Dropped(_)
             | Output::Heard { .. }
+            | Output::Asked { .. }
             | Output::LeaveComplete => return,
         };
         if self.admits(now) {

@@ -279,6 +279,7 @@ impl Interface {
                 | Output::TakenBack { .. }
                 | Output::Taken { .. }
                 | Output::Unused { .. }
+                | Output::Asked { .. }
                 | Output::InUse { .. }
                 | Output::Conflict { .. }
                 | Output::HandedOver { .. }

@@ -256,7 +256,8 @@ fn daemon_on_the_node(lab: &Lab) -> Result<()> {
     router.wait_route(&address, &["a"])?;
     cluster.wait_session(("a", "router"), "lastError", &["3784"])?;
 
-    cluster.configure(only(json!({"peerAddress": "127.0.0.1", "myASN": 64499, "peerASN": 64500})))?;
+    cluster.submit(only(json!({"peerAddress": "127.0.0.1", "myASN": 64499, "peerASN": 64500})))?;
+    cluster.platform.approve_if_held()?;
     until("BIRD to pass the route on", TIMEOUT, || {
         let passed_on = [("/0/aspath/string", json!("64500 64499")), ("/0/nexthops/0/ip", json!("192.168.33.21"))];
         expect(&json!(router.daemon.paths(&address)?), &passed_on)

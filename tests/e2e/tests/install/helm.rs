@@ -136,7 +136,8 @@ fn forgotten_values_stop_no_announcement(platform: &Platform<'_>, values: &Value
     platform.shows(&["status"], &["the stack is gone", "pass your values file"])?;
 
     upgrade(lab, values, WAIT)?;
-    ensure!(platform.active_configuration()? == before, "the configuration has changed");
+    let after = platform.active_configuration()?;
+    ensure!((after.number, after.digest) == (before.number, before.digest), "the configuration has changed");
     Ok(())
 }
 

@@ -97,7 +97,7 @@ pub(super) fn held_until_approved(lab: &Lab) -> Result<()> {
 
 /// Applies a version, and checks that the stack stalls with these phrases while its configuration stays active.
 fn expect_held(platform: &Platform<'_>, version: &Version, phrases: &[&str]) -> Result<()> {
-    let before = platform.active_configuration()?.version;
+    let before = platform.active_configuration()?.number;
     version.apply(platform)?;
     // A change of only the values does not bump the generation, so the message shows that the operator saw it.
     until("the change to be held", DEFAULT_TIMEOUT, || {
@@ -105,6 +105,6 @@ fn expect_held(platform: &Platform<'_>, version: &Version, phrases: &[&str]) -> 
         ensure!(phrases.iter().all(|phrase| message.contains(phrase)), "{phrases:?} are not all in {message:?}");
         Ok(())
     })?;
-    ensure!(platform.active_configuration()?.version == before, "the active configuration changed");
+    ensure!(platform.active_configuration()?.number == before, "the active configuration changed");
     Ok(())
 }

@@ -12,7 +12,8 @@ use anyhow::{Context, Result, ensure};
 use e2e::lab::Lab;
 use e2e::platform::invariants::Snapshot;
 use e2e::platform::plain::{plain, typed};
-use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE as SYSTEM, Platform, workload};
+use e2e::platform::service::ANNOUNCED;
+use e2e::platform::{DEFAULT_TIMEOUT, NAMESPACE as SYSTEM, Platform, condition, workload};
 use e2e::wait::until;
 use k8s_openapi::api::core::v1::Service;
 use kube::Api;
@@ -177,6 +178,7 @@ impl<'p> Changes<'p> {
 
     fn edit_some_pool(&mut self, remove: bool) -> Result<()> {
         let number = self.random.below(POOLS);
+        self.declare_unreported()?;
         if remove {
             let delete = ["delete", "ipaddresspool", "-n", SYSTEM, &pool(number), "--ignore-not-found"];
             return self.platform.lab.kubectl(&delete).map(drop);
@@ -185,12 +187,34 @@ impl<'p> Changes<'p> {
         self.edit_pool(number, last)
     }
 
+    /// A change of the pools picks again for the Services that no speaker has reported. The next one may overtake it.
+    fn declare_unreported(&self) -> Result<()> {
+        let services = self.platform.lab.get_json(&["services", "-n", NAMESPACE])?;
+        let unreported = services["items"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|it| condition(it, ANNOUNCED).1 != "PoolSilenced");
+        let names =
+            unreported.filter_map(|it| it["metadata"]["name"].as_str()).map(str::to_owned).chain([name(self.next)]);
+        self.platform
+            .lab
+            .observers()
+            .declare(|declared| declared.changes.extend(names.map(|it| format!("{NAMESPACE}/{it}"))));
+        Ok(())
+    }
+
     fn edit_pool(&self, number: u64, last: u64) -> Result<()> {
         let pool = json!({
             "apiVersion": "lbstack.dev/v1alpha1",
             "kind": "IPAddressPool",
             "metadata": {"name": pool(number), "namespace": SYSTEM},
-            "spec": {"addresses": [format!("172.31.{number}.0-172.31.{number}.{last}")], "autoAssign": number != 0},
+            // Clients may use an address without an announcement, so it stays once a speaker has reported it.
+            "spec": {
+                "addresses": [format!("172.31.{number}.0-172.31.{number}.{last}")],
+                "autoAssign": number != 0,
+                "advertise": "None",
+            },
         });
         self.platform.lab.apply(&pool.to_string()).map(drop)
     }

@@ -11,6 +11,7 @@ use operator_core::memory::Store;
 use operator_core::operator::Target;
 use operator_core::simulation::{Commit, Decision, Inputs, Simulation};
 use operator_core::stack::configuration::active::Stored;
+use operator_core::stack::configuration::annex::Annex;
 use operator_core::stack::input::manifests::Stack;
 use operator_core::time::Now;
 use serde::de::DeserializeOwned;
@@ -71,6 +72,7 @@ fn inputs(store: &Store) -> Inputs {
     let labels = |namespace: &Value| (Target::of(namespace).name, decode(&namespace["metadata"]["labels"]));
     Inputs {
         configuration: Stored::read(config_map(object::CONFIGURATION)).intact(),
+        annex: Annex::read(config_map(object::CONFIGURATION)),
         services: store.list("v1", "Service").map(facts).collect(),
         namespaces: store.list("v1", "Namespace").map(labels).collect(),
         nodes: store.list("v1", "Node").map(Node::read).collect(),

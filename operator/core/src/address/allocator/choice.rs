@@ -5,8 +5,9 @@
 //! separately. If one part of a request cannot be met, the Service keeps all its old addresses.
 //!
 //! Only a change of the request moves a Service. Editing pools, labels or namespaces does not, except for removed
-//! addresses with `onRemoval: Renumber` or `Release`. A new address that a foreign host answers for is replaced too. The
-//! cost does not depend on the number of held addresses.
+//! addresses with `onRemoval: Renumber` or `Release`. An address that no client can have used is the exception: it is
+//! replaced if a foreign host answers for it, if its range is removed, or if the rest of its commit brings other pools.
+//! The cost does not depend on the number of held addresses.
 
 use self::slots::Slot;
 use super::settings::{Labels, Settings};
@@ -36,6 +37,7 @@ pub(super) struct Chooser<'a> {
     pool_index: &'a PoolIndex,
     blocked: &'a Blocked,
     on_removal: OnRemoval,
+    picks_again_since: Option<i64>,
     namespace_labels: &'a Labels,
     record: &'a Record,
     facts: &'a ServiceFacts,
@@ -84,6 +86,7 @@ impl<'a> Chooser<'a> {
             pool_index: registry.addresses.pool_index.as_ref()?,
             blocked: &registry.addresses.blocked,
             on_removal: settings.on_removal,
+            picks_again_since: settings.picks_again_since,
             namespace_labels: settings.labels(record.facts.key.namespace()),
             record,
             facts: &record.facts,
@@ -101,7 +104,8 @@ impl<'a> Chooser<'a> {
 
     /// Returns the choice, and the families and pools for which the request is not met.
     pub(super) fn choose(mut self, request: &Request) -> (Choice, Vec<Lack>) {
-        let keepable = self.keepable();
+        let mut keepable = self.keepable();
+        keepable.retain(|held| !self.is_outdated_pick(held.address, request));
         let slots = slots::split(request, &keepable, self.pool_index);
         if slots.len() > MAX_ADDRESSES {
             let refusal = too_many(request, slots.len());
@@ -174,9 +178,10 @@ impl<'a> Chooser<'a> {
             && matches!(self.pool_index.locate(address), Place::LeftOut(_) | Place::Nowhere)
     }
 
-    /// Whether `present` was removed from the pools with `onRemoval: Renumber` and still matches the request.
+    /// Whether `present` was removed from the pools and still matches the request, and either `onRemoval` is `Renumber`
+    /// or the address has never worked.
     fn is_to_move(&self, present: &Held, pool: Option<&str>) -> bool {
-        self.on_removal == OnRemoval::Renumber
+        (self.on_removal == OnRemoval::Renumber || self.registry.unused.contains(&present.address))
             && pool.is_none_or(|name| self.is_of_pool(present, name))
             && !matches!(self.pool_index.locate(present.address), Place::Offered(_))
     }

@@ -158,6 +158,7 @@ fn adopt(registry: &mut Registry, key: &ServiceKey, claimed: Claimed) {
             None => registry.rank_last(key, address, false),
         }
         registry.resume_trial(key, address);
+        registry.resume_unused(key, address);
         registry.assign(key, address);
     }
 }

@@ -229,8 +229,10 @@ impl Decider<'_> {
         let Some(record) = self.registry.records.get(key) else { return Allocation::LeaveAlone };
         let is_new = record.holds_nothing()
             && (record.facts.status.addresses.is_empty() || has_leftover_status(self.registry, record));
-        if is_new && !self.settings.namespaces.contains_key(key.namespace()) && pool_index.selects_namespaces() {
-            // The namespace's labels are unknown, so the Service might get and keep an address of the wrong pool.
+        let lacks_labels =
+            || !self.settings.namespaces.contains_key(key.namespace()) && pool_index.selects_namespaces();
+        if is_new && (self.settings.waits_for_pools || lacks_labels()) {
+            // The Service might get and keep an address of the wrong pool.
             return Allocation::LeaveAlone;
         }
         let Some(chooser) = Chooser::new(self.registry, self.settings, record) else { return Allocation::LeaveAlone };

@@ -20,6 +20,10 @@ pub(super) struct Settings {
     pub(super) clear: bool,
     /// The speakers have not reported the nodes' gateways and addresses yet, so no new address is allocated.
     pub(super) waits_for_speakers: bool,
+    /// A change of the pools is pending, so no new Service gets an address.
+    pub(super) waits_for_pools: bool,
+    /// In this round, an address that was picked since this Unix time is picked again, unless it was announced.
+    pub(super) picks_again_since: Option<i64>,
     pub(super) namespaces: BTreeMap<String, Labels>,
 }
 

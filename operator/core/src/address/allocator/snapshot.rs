@@ -15,7 +15,8 @@ use std::net::IpAddr;
 
 pub(super) fn holdings(registry: &Registry) -> Holdings {
     let addresses = &registry.addresses;
-    let mut holdings = Holdings { by_address: addresses.holders.clone(), ..Holdings::default() };
+    let mut holdings =
+        Holdings { by_address: addresses.holders.clone(), unused: registry.unused.clone(), ..Holdings::default() };
     let Some(pool_index) = &addresses.pool_index else { return holdings };
     let pools = pool_index.in_order().map(|pool| (pool.name.clone(), pool.counters()));
     holdings.pools = pools.collect();

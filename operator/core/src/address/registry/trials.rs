@@ -28,6 +28,8 @@ pub(crate) struct Trials {
     tentative: BTreeSet<IpAddr>,
     /// The tentative addresses that are on trial.
     by_address: BTreeMap<IpAddr, Trial>,
+    /// The picked addresses whose trial has ended although no node has announced them, because no advertisement does.
+    unadvertised: BTreeSet<IpAddr>,
     /// The addresses that became tentative after the last review. A report about one may be older than that.
     unreviewed: BTreeSet<IpAddr>,
 }
@@ -49,6 +51,11 @@ impl Trials {
     pub(crate) fn has_failed(&self, address: IpAddr) -> bool {
         let trial = self.by_address.get(&address);
         trial.is_some_and(|trial| trial.foreign_host.is_some() && trial.replacements < MAX_REPLACEMENTS)
+    }
+
+    /// Whether lbstack has picked an address, and no node has announced it yet.
+    pub(super) fn is_picked(&self, address: IpAddr) -> bool {
+        self.by_address.contains_key(&address) || self.unadvertised.contains(&address)
     }
 
     /// The number of replacements that lead to `address`, if a Service gets it in place of those that are `gone`.
@@ -75,6 +82,7 @@ impl Trials {
     pub(crate) fn forget(&mut self, address: IpAddr) -> Option<ForeignHost> {
         self.tentative.remove(&address);
         self.unreviewed.remove(&address);
+        self.unadvertised.remove(&address);
         self.by_address.remove(&address)?.foreign_host
     }
 }
@@ -120,6 +128,12 @@ impl Registry {
         chosen.into_iter().for_each(|address| self.end_trial(address));
     }
 
+    /// Whether an address is picked and unannounced, and all its holders have got it since this Unix time.
+    pub(crate) fn is_new_pick(&self, address: IpAddr, since: i64) -> bool {
+        let mut holders = self.addresses.holders_of(address).iter().filter_map(|holder| self.records.get(holder));
+        self.trials.is_picked(address) && holders.all(|it| it.facts.status.allocated_at.is_none_or(|at| at >= since))
+    }
+
     fn is_chosen_by_user(&self, record: &Record, address: IpAddr) -> bool {
         let pool = self.addresses.pool_index.as_ref().and_then(|pool_index| pool_index.offering(address));
         record.named.contains(&address)
@@ -129,6 +143,7 @@ impl Registry {
 
     /// Ends the trial of an address, which stays tentative.
     fn end_trial(&mut self, address: IpAddr) {
+        self.trials.unadvertised.remove(&address);
         if self.trials.by_address.remove(&address).is_some_and(|trial| trial.foreign_host.is_some()) {
             // The holders may be waiting for a replacement.
             self.decide_for_holders(address);
@@ -143,17 +158,24 @@ impl Registry {
     /// Compares the tentative addresses with the speakers' reports, which have `changed` for these addresses, or for all.
     pub(crate) fn review_trials(&mut self, reports: &Announcements, changed: Option<&[RangeInclusive<IpAddr>]>) {
         let mut due = mem::take(&mut self.trials.unreviewed);
-        let all = &self.trials.tentative;
-        match changed {
-            Some(ranges) => due.extend(ranges.iter().flat_map(|range| all.range(range.clone()))),
-            None => due.extend(all),
+        for all in [&self.trials.tentative, &self.unused] {
+            match changed {
+                Some(ranges) => due.extend(ranges.iter().flat_map(|range| all.range(range.clone()))),
+                None => due.extend(all),
+            }
         }
         due.extend(reports.in_use().flat_map(|range| self.addresses.holders.range(range)).map(|(address, _)| *address));
 
         for address in due {
-            match reports.usage(address) {
+            let usage = reports.usage(address);
+            self.review_unused(address, &usage, reports);
+            match usage {
                 Usage::Unknown => {}
-                Usage::OpenToClients => self.end_trial(address),
+                Usage::OpenToClients => {
+                    let is_unadvertised = self.trials.is_picked(address) && reports.lacks_advertisement(address);
+                    self.end_trial(address);
+                    self.trials.unadvertised.extend(is_unadvertised.then_some(address));
+                }
                 Usage::Routed => self.clear(address),
                 Usage::Probed => {
                     if self.trials.tentative.contains(&address) && self.may_be_routed(address) {

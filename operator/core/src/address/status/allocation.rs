@@ -5,8 +5,8 @@
 //!
 //! The condition's message is also stored state. After a restart, the allocator reads back the pool of each address,
 //! the expiry of a renumbered Service's old address, the digest of the sharing terms, the rank on a shared address,
-//! which node has or had an address, and which addresses are tentative. Every release must be able to read the format
-//! of earlier ones.
+//! which node has or had an address, and which addresses are tentative or unused. Every release must be able to read
+//! the format of earlier ones.
 
 use crate::address::input::request::Refusal;
 use crate::address::{ServiceKey, pool_name};
@@ -16,7 +16,7 @@ use crds::sharing::{TERMS, rank_sentence};
 use crds::tentative::Tentative;
 use k8s_openapi::jiff::Timestamp;
 use std::borrow::Cow;
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::net::IpAddr;
 
 /// An address that a Service holds.
@@ -238,9 +238,38 @@ impl AllocatedCondition {
     /// Adds the sentences that store these addresses as tentative.
     #[must_use]
     pub fn with_tentative(mut self, addresses: &[Tentative]) -> Self {
-        let terms = self.message.split_off(self.message.rfind(TERMS).unwrap_or(self.message.len()));
-        self.message = with(self.message, addresses.iter().map(Tentative::to_string)) + &terms;
+        store(&mut self.message, addresses);
         self
+    }
+}
+
+/// Adds sentences that only lbstack reads to a condition's message. The sharing terms stay last.
+pub(crate) fn store(message: &mut String, sentences: impl IntoIterator<Item = impl Display>) {
+    for sentence in sentences {
+        message.insert_str(message.rfind(TERMS).unwrap_or(message.len()), &format!("; {sentence}"));
+    }
+}
+
+/// The sentence that stores that an address has never worked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Unused(pub(crate) IpAddr);
+
+const HAS_HAD_NO_CLIENT: &str = " has had no client";
+
+impl Display for Unused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{HAS_HAD_NO_CLIENT}", self.0)
+    }
+}
+
+impl Unused {
+    fn read(sentence: &str) -> Option<Self> {
+        sentence.strip_suffix(HAS_HAD_NO_CLIENT)?.parse().ok().map(Self)
+    }
+
+    /// Whether a condition's message has this sentence.
+    pub(crate) fn is_in(self, message: &str) -> bool {
+        message.split("; ").any(|sentence| Self::read(sentence) == Some(self))
     }
 }
 
@@ -336,7 +365,8 @@ pub fn granted_terms(message: &str) -> Option<&str> {
 #[must_use]
 pub fn for_people(message: &str) -> &str {
     let mut text = message.rsplit_once(TERMS).map_or(message, |(text, _)| text);
-    while let Some((rest, _)) = text.rsplit_once("; ").filter(|(_, last)| Tentative::read(last).is_some()) {
+    let is_stored = |sentence| Tentative::read(sentence).is_some() || Unused::read(sentence).is_some();
+    while let Some((rest, _)) = text.rsplit_once("; ").filter(|(_, last)| is_stored(last)) {
         text = rest;
     }
     text

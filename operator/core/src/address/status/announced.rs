@@ -17,6 +17,7 @@ use crds::announcement::{AnnouncementReason, Severity, layer2_owner_sentence};
 use crds::configuration::AcceptedPool;
 use crds::speaker::{Protocol, UnservedService};
 use crds::status::NAMED_NODES;
+use ipnet::IpNet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
@@ -39,6 +40,9 @@ pub struct Announcements {
     /// The Services that have pods, of which none is ready.
     unready: BTreeSet<ServiceKey>,
     probes: Probes,
+    /// The addresses that are answered for off-subnet, and that no host has asked their present owner for.
+    unasked: BTreeSet<IpAddr>,
+    subnets: BTreeSet<IpNet>,
 }
 
 /// The addresses that one node announces, or withholds for one reason.
@@ -173,6 +177,7 @@ impl Announcements {
         let unserved = sides.into_iter().flat_map(|side| side.unserved.keys());
         let unserved = unserved.filter(|key| self.unserved.get(key) != earlier.unserved.get(key));
         changed.extend(unserved.map(|(_, address)| *address..=*address));
+        changed.extend(self.unasked.symmetric_difference(&earlier.unasked).map(|address| *address..=*address));
         Some(changed)
     }
 
@@ -242,8 +247,27 @@ impl Announcements {
 
     /// Whether a live node would send a route to an address if it had a session.
     pub(crate) fn awaits_session(&self, address: IpAddr) -> bool {
-        let mut groups = self.withheld_for(AnnouncementReason::NoSession);
-        groups.any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
+        self.is_withheld_for(AnnouncementReason::NoSession, address)
+    }
+
+    pub(crate) fn lacks_advertisement(&self, address: IpAddr) -> bool {
+        self.is_withheld_for(AnnouncementReason::NoAdvertisement, address)
+    }
+
+    /// Whether the only node that answers for an address does so off-subnet, and has had no request for it.
+    pub(crate) fn is_unasked(&self, address: IpAddr) -> bool {
+        self.unasked.contains(&address) && self.announcers(address, Protocol::Layer2).count() == 1
+    }
+
+    /// Whether an address lies outside the nodes' subnets, and waits for pods or for a session.
+    pub(crate) fn is_withheld_off_subnet(&self, address: IpAddr) -> bool {
+        let is_off_subnet = !self.subnets.is_empty() && !self.subnets.iter().any(|subnet| subnet.contains(&address));
+        is_off_subnet
+            && (self.awaits_session(address) || self.is_withheld_for(AnnouncementReason::NoEndpoints, address))
+    }
+
+    fn is_withheld_for(&self, reason: AnnouncementReason, address: IpAddr) -> bool {
+        self.withheld_for(reason).any(|group| warnings::overlaps(&group.ranges, &(address..=address)))
     }
 
     /// The addresses that a live node withholds because another host uses them.
@@ -275,6 +299,9 @@ impl Announcements {
             all.live_speakers += 1;
             all.configurations.extend(status.configuration.map(|number| (node.to_owned(), number)));
             all.groups.extend(groups(node, status));
+            all.unasked.extend(status.unasked());
+            let interfaces = status.member.iter().flat_map(|member| &member.interfaces);
+            all.subnets.extend(interfaces.flat_map(|it| &it.subnets).filter_map(|subnet| subnet.parse::<IpNet>().ok()));
         }
         all
     }

@@ -20,6 +20,8 @@ pub struct Holdings {
     pub forgotten: BTreeMap<IpAddr, String>,
     /// The held addresses that a node has, by `allowNodeAddresses`.
     pub node_addresses: BTreeSet<IpAddr>,
+    /// The held addresses that lie outside the nodes' subnets, and have had neither a route nor a request.
+    pub unused: BTreeSet<IpAddr>,
     /// The counters of every active pool, including removed pools that are draining.
     pub pools: BTreeMap<String, PoolCounters>,
     /// The held addresses that no speaker announces, sorted by Service.

@@ -6,6 +6,7 @@
 
 use super::record::ObservedService;
 use crate::address::input::view::ObservedStatus;
+use crate::address::status::allocation::{self, Unused};
 use crate::address::status::announced::AnnouncedCondition;
 use crate::address::status::reachable::DesiredReachability;
 use crate::address::{Allocation, ServiceKey};
@@ -78,6 +79,14 @@ impl DesiredStatus {
         let is_obsolete =
             announced == Desired::Absent || addresses.as_ref().is_some_and(|new| *new != observed.addresses);
         Self { addresses, allocated, announced, reachable: if is_obsolete { Desired::Absent } else { Desired::Leave } }
+    }
+
+    /// Stores that these addresses have had no client.
+    pub(crate) fn with_unused(mut self, addresses: impl Iterator<Item = IpAddr>) -> Self {
+        if let Desired::Is(allocated) = &mut self.allocated {
+            allocation::store(&mut allocated.message, addresses.map(Unused));
+        }
+        self
     }
 
     /// Adds the result of the probes, unless the Service is about to lose the addresses that they tried.

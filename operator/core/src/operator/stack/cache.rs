@@ -4,7 +4,7 @@
 //! watch event for that write does not trigger another reconcile.
 
 use crate::cluster::{ByName, Changes, Node, SpeakerSummary};
-use crate::json::text;
+use crate::json::{items, text};
 use crate::operator::watch::{WatchEvent, Watched};
 use crate::stack::input::metallb::{self, Snapshot};
 use crate::stack::object::ObjectId;
@@ -124,6 +124,12 @@ impl Cache {
 
     pub(crate) fn get(&self, watched: Watched, namespace: &str, name: &str) -> Option<&Value> {
         self.kinds.get(&watched)?.get(&(namespace.to_owned(), name.to_owned()))
+    }
+
+    /// Whether a stack takes values from the ConfigMap of this name.
+    pub(crate) fn has_values_in(&self, config_map: &str) -> bool {
+        let mut references = self.all(Watched::Stacks).flat_map(|stack| items(&stack["spec"]["valuesFrom"]));
+        references.any(|reference| reference["name"] == config_map)
     }
 
     /// Applies the response to one of our writes. After a status write, true means that someone else edited the object.

@@ -16,6 +16,8 @@ use crate::stack::children::daemonset::{self, OwnPod};
 use crate::stack::children::plan::{Plan, PlanInput, StepName, plan};
 use crate::stack::configuration::accept::{digest_of_offered, takes_from_holders};
 use crate::stack::configuration::active::next;
+use crate::stack::configuration::annex::{AcceptedSpeakers, Annex};
+use crate::stack::configuration::guard::{Situation, Surroundings};
 use crate::stack::configuration::{Evaluation, Settings, StackPresence, evaluate, guard, metallb, missing};
 use crate::stack::input::manifests::Stack;
 use crate::stack::input::password;
@@ -24,9 +26,10 @@ use crate::stack::status::kstatus::CROSS_OBJECT_DEBOUNCE;
 use crate::stack::status::observed::ApplyResults;
 use crds::LoadBalancerStackSpec;
 use crds::configuration::{Configuration, Content, Turns};
-use crds::names::object::{BGP_PASSWORDS, CONFIGURATION, CONFIGURATION_COPY, MEMBERSHIP_SECRET, TURNS_KEY};
+use crds::names::object::{BGP_PASSWORDS, CONFIGURATION, CONFIGURATION_COPY, MEMBERSHIP_SECRET};
 use crds::stack::Rollout;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::mem;
 use std::sync::Arc;
 use std::task::{Poll, ready};
@@ -62,7 +65,13 @@ impl Controller {
     pub(super) fn attempt(&mut self, pass: Pass, progress: &mut Progress) -> Step {
         let holdings = self.holdings.clone();
         let presence = if pass == Pass::AsWritten { progress.presence() } else { StackPresence::Grace };
-        let evaluation = self.evaluate(presence, progress.stack.as_ref(), holdings.as_deref());
+        let mut evaluation = self.evaluate(presence, progress.stack.as_ref(), holdings.as_deref());
+        if let Some(wanted) = evaluation.content.as_ref().filter(|_| pass == Pass::AsWritten) {
+            self.history.handle_wanted(wanted, self.context.now.instant);
+        }
+        if let Some(holdings) = holdings.as_deref().filter(|_| !matches!(presence, StackPresence::Gone)) {
+            self.guard(&mut evaluation, progress.stack.as_ref(), holdings);
+        }
         let least = self.least_number(progress.stack.as_ref());
         let wanted = evaluation.content.clone().map(|content| next(self.active(), least, content));
         let rejected = (pass == Pass::AsBefore).then(|| mem::take(&mut progress.applied));
@@ -74,6 +83,8 @@ impl Controller {
         progress.planned = None;
         let mut attempt = Attempt { evaluation, wanted, holdings, rejected, planned_from: None };
         if self.must_wait(pass, attempt.wanted.as_ref(), attempt.holdings.as_deref()) {
+            let digests = [attempt.wanted.as_ref(), self.active()].map(|version| version.map(|it| &it.digest));
+            progress.is_postponed = digests[0] != digests[1];
             return self.end_attempt(&mut attempt, progress);
         }
         Step::Plan(Box::new(attempt))
@@ -110,7 +121,7 @@ impl Controller {
         Step::Apply(Box::new(self.compare(&plan, false)), None)
     }
 
-    /// Evaluates everything that users wrote, with this operator's settings, and applies the guard.
+    /// Evaluates everything that users wrote, with this operator's settings.
     fn evaluate(&self, presence: StackPresence<'_>, stack: Option<&Stack>, holdings: Option<&Holdings>) -> Evaluation {
         let Context { setup, cache, .. } = &self.context;
         let settings =
@@ -125,25 +136,37 @@ impl Controller {
         if let Some(pod) = self.metallb_controller() {
             metallb::hold_for_controller(&mut evaluation, stack, active, holdings.is_some(), pod);
         }
-        if stack.is_some_and(|stack| self.is_first_install(stack)) || matches!(presence, StackPresence::Gone) {
-            return evaluation;
-        }
-        let Some(holdings) = holdings.filter(|_| setup.prediction != Some(Prediction::Approved)) else {
-            return evaluation;
-        };
+        evaluation
+    }
 
-        if let Some(active) = active {
+    fn guard(&self, evaluation: &mut Evaluation, stack: Option<&Stack>, holdings: &Holdings) {
+        let Context { setup, cache, .. } = &self.context;
+        if setup.prediction == Some(Prediction::Approved) || stack.is_some_and(|stack| self.is_first_install(stack)) {
+            return;
+        }
+
+        if let Some(Configuration { content: active, .. }) = self.active() {
             let speakers = evaluation.spec.as_ref().map(daemonset::settings).unwrap_or_default();
-            let nodes = observe::announcers(cache, &setup.namespace, &speakers, holdings);
-            if setup.prediction.is_some() && nodes.iter().all(|node| node.interfaces.is_none()) {
-                self.guard_without_reports(&mut evaluation, stack, active, holdings);
+            let collected = self.collected_passwords();
+            let new_passwords = BTreeSet::from_iter(password::changed(&collected, &evaluation.passwords).cloned());
+            let situation = Situation {
+                password_versions: if new_passwords.is_empty() {
+                    Vec::new()
+                } else {
+                    observe::password_versions(cache)
+                },
+                new_passwords,
+                held: self.stored_annex().held,
+                ..observe::situation(cache, &setup.namespace, &speakers, holdings)
+            };
+            if setup.prediction.is_some() && situation.nodes.iter().all(|node| node.interfaces.is_none()) {
+                self.guard_without_reports(evaluation, stack, active, (holdings, &situation));
             } else {
-                guard::apply(&mut evaluation, stack, active, &self.history, (holdings, &nodes));
+                guard::apply(evaluation, stack, active, &self.history, (holdings, &situation));
             }
         } else if self.has_lost_configuration() {
-            missing::hold_after_loss(&mut evaluation, stack);
+            missing::hold_after_loss(evaluation, stack);
         }
-        evaluation
     }
 
     /// Assumes that each node that the speakers' placement selects has a speaker, and the right interfaces.
@@ -152,21 +175,28 @@ impl Controller {
         evaluation: &mut Evaluation,
         stack: Option<&Stack>,
         active: &Content,
-        holdings: &Holdings,
+        (holdings, situation): (&Holdings, &Situation),
     ) {
-        let present = self.last_good.as_ref().map(|(_, spec)| daemonset::settings(spec)).unwrap_or_default();
+        let present = self.stored_annex().speakers.map(|accepted| accepted.settings).unwrap_or_default();
         let wanted = evaluation.spec.as_ref().map_or_else(|| present.clone(), daemonset::settings);
         let pod = daemonset::pod(&present, &OwnPod::default());
         let nodes = Vec::from_iter(self.context.cache.nodes.values().map(|node| reach::Node::new(node, None, &pod)));
         let [before, after] = [&present, &wanted].map(|speakers| reach::Node::with_speaker(&nodes, speakers));
         let nodes = (!nodes.is_empty()).then_some([&before[..], &after[..]]);
-        guard::enforce(evaluation, stack, active, &self.history, (holdings, nodes));
+        guard::enforce(evaluation, stack, active, &self.history, Surroundings { holdings, nodes, situation });
     }
 
     /// Whether a stack has yet to get speakers. An uninstall leaves the stored configuration behind, but nothing uses it.
     fn is_first_install(&self, stack: &Stack) -> bool {
-        let was_accepted = self.last_good.as_ref().is_some_and(|(uid, _)| *uid == stack.uid);
+        let was_accepted = self.last_good.as_ref().is_some_and(|(uid, _)| *uid == stack.uid)
+            || self.stored_annex().speakers.is_some_and(|speakers| speakers.stack == stack.uid);
         !self.context.has_speakers() && !was_accepted && !guard::is_holding(stack)
+    }
+
+    fn stored_annex(&self) -> Annex {
+        Annex::read(
+            [CONFIGURATION, CONFIGURATION_COPY].into_iter().find_map(|it| self.context.own(Kind::ConfigMap, it)),
+        )
     }
 
     /// Whether speakers use a configuration that this operator does not have.
@@ -226,8 +256,16 @@ impl Controller {
         let last_good = || self.last_good.clone().filter(|(uid, _)| stack.is_some_and(|stack| stack.uid == *uid));
         let spec = evaluated.clone().or_else(last_good).map(|(_, spec)| spec);
 
+        let speakers = match (stack, &spec) {
+            (Some(stack), Some(spec)) => {
+                Some(AcceptedSpeakers { stack: stack.uid.clone(), settings: daemonset::settings(spec) })
+            }
+            _ => self.stored_annex().speakers.filter(|stored| stack.is_none_or(|stack| stack.uid == stored.stack)),
+        };
+        let content = attempt.wanted.as_ref().map(|wanted| &wanted.content);
+
         let mut has_node_rules = false;
-        if spec.as_ref().is_some_and(|spec| spec.node_rules == Some(true)) {
+        if stack.is_some() && speakers.is_some() && content.is_some_and(|content| content.node_rules) {
             match ready!(self.node_rules.is_granted(&mut self.context)) {
                 Ok(is_granted) => has_node_rules = is_granted,
                 Err(failure) => {
@@ -237,10 +275,12 @@ impl Controller {
             }
         }
 
-        let mut plan = self.plan_children(attempt, spec.as_ref(), progress);
-        if let Some(spec) = spec.as_ref().filter(|_| has_node_rules) {
-            let servers = spec.api_server.is_some().then(|| observe::api_servers(&self.context.cache));
-            plan = plan.with_node_rules(servers.as_ref());
+        let turns = self.turns(attempt.wanted.as_ref(), attempt.holdings.as_deref());
+        let held = attempt.evaluation.hold.as_ref().filter(|hold| !hold.is_approved).map(|hold| hold.record.clone());
+        let mut plan = self.plan_children(attempt, spec.as_ref(), &Annex { turns, held, speakers }, progress);
+        if has_node_rules {
+            let api_server = content.and_then(|content| content.api_server.as_ref());
+            plan = plan.with_node_rules(api_server.map(|_| observe::api_servers(&self.context.cache)).as_ref());
         }
         let is_whole = spec.is_some() || matches!(progress.presence(), StackPresence::Gone);
         progress.planned = is_whole.then(|| plan.ids());
@@ -248,11 +288,16 @@ impl Controller {
         Poll::Ready(Step::Apply(Box::new(self.compare(&plan, is_whole)), Some(Box::new(mem::take(attempt)))))
     }
 
-    fn plan_children(&mut self, attempt: &Attempt, spec: Option<&LoadBalancerStackSpec>, progress: &Progress) -> Plan {
+    fn plan_children(
+        &self,
+        attempt: &Attempt,
+        spec: Option<&LoadBalancerStackSpec>,
+        annex: &Annex,
+        progress: &Progress,
+    ) -> Plan {
         let (ownership, wanted) = (&progress.ownership, attempt.wanted.as_ref());
-        let turns = self.turns(wanted, attempt.holdings.as_deref());
         let own = self.remembered.own_pod.clone().unwrap_or_default();
-        let mut plan = plan(PlanInput { ownership, spec, configuration: wanted, turns: &turns, own: &own });
+        let mut plan = plan(PlanInput { ownership, spec, configuration: wanted, annex, own: &own });
         let Some(Configuration { content, .. }) = wanted else { return plan };
 
         // A peer that stays at its last good version keeps the password that it has.
@@ -269,10 +314,8 @@ impl Controller {
 
     /// The turns to store beside the `wanted` configuration.
     fn turns(&mut self, wanted: Option<&Configuration>, holdings: Option<&Holdings>) -> Turns {
+        let stored = self.stored_annex().turns;
         let context = &mut self.context;
-        let config_map =
-            [CONFIGURATION, CONFIGURATION_COPY].into_iter().find_map(|it| context.own(Kind::ConfigMap, it));
-        let stored = Turns::read(config_map.and_then(|it| it["data"][TURNS_KEY].as_str()));
         let Some((wanted, holdings)) = wanted.zip(holdings) else { return stored };
         let participants = observe::participants(&context.cache, &observe::nodes(&context.cache, Some(holdings)));
         let turns = self.stager.turns(stored, wanted, (&participants, holdings), context.now.instant);

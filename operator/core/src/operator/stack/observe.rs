@@ -2,14 +2,15 @@
 
 use super::cache::Cache;
 use crate::address::Holdings;
+use crate::cluster::Node;
 use crate::cluster::placement::{is_selected, takes_speaker};
-use crate::cluster::{Node, Progress};
 use crate::json;
 use crate::operator::watch::Watched;
 use crate::reach;
 use crate::stack::children::api_server::ApiServers;
 use crate::stack::children::daemonset::{self, OwnPod};
 use crate::stack::children::diff::Observed;
+use crate::stack::configuration::guard::Situation;
 use crate::stack::input::manifests::Manifests;
 use crate::stack::input::metallb::Snapshot;
 use crate::stack::object::{Kind, ObjectId};
@@ -103,25 +104,41 @@ pub(crate) fn participants(cache: &Cache, nodes: &[Node]) -> Vec<Participant> {
     nodes.iter().filter_map(read).collect()
 }
 
-/// The nodes that have a speaker, with the interfaces that it has reported, and those that `spec` would give one.
-///
-/// A node that is down keeps its interfaces, so that a reboot lets no change through that the guard holds back. For the
-/// same reason, every report counts while the DaemonSet is missing.
-pub(crate) fn announcers(cache: &Cache, namespace: &str, spec: &SpeakersSpec, holdings: &Holdings) -> Vec<reach::Node> {
+/// What the guard needs of the speakers' reports. Its nodes are those that have a speaker, and those that `spec` would
+/// give one. Every report counts while the DaemonSet is missing, because the operator restores that at once.
+pub(crate) fn situation(cache: &Cache, namespace: &str, spec: &SpeakersSpec, holdings: &Holdings) -> Situation {
     let set = cache.get(Watched::Objects(Kind::DaemonSet), namespace, object::SPEAKER);
     let present = set.map_or(&Value::Null, |set| &set["spec"]["template"]["spec"]);
     let wanted = daemonset::pod(spec, &OwnPod::default());
-    let read = |node: &Node| {
-        let speaker = cache.speakers.get(&node.name).filter(|_| is_selected(node, present));
-        let interfaces = speaker.and_then(|speaker| speaker.interfaces.clone());
-        let is_new = node.is_ready && !takes_speaker(node, present) && takes_speaker(node, &wanted);
-        let sessions = speaker.into_iter().flat_map(|speaker| &speaker.progress);
-        let unproved = sessions.filter(|(_, progress)| **progress != Progress::Working);
-        let unproved_peers = unproved.map(|(peer, _)| peer.clone()).collect();
-        (interfaces.is_some() || is_new)
-            .then(|| reach::Node { unproved_peers, ..reach::Node::new(node, interfaces, present) })
-    };
-    nodes(cache, Some(holdings)).iter().filter_map(read).collect()
+
+    let mut situation = Situation::default();
+    for node in &nodes(cache, Some(holdings)) {
+        let report = cache.speakers.get(&node.name).filter(|it| it.interfaces.is_some() && is_selected(node, present));
+        let Some(speaker) = report else {
+            let is_new = node.is_ready && !takes_speaker(node, present) && takes_speaker(node, &wanted);
+            situation.nodes.extend(is_new.then(|| reach::Node::new(node, None, present)));
+            continue;
+        };
+
+        // A cordon starts a drain only with `speakers.drainOn`.
+        let node = Node { is_leaving: node.is_leaving || (node.is_cordoned && speaker.is_draining), ..node.clone() };
+        let sessions = speaker.progress.clone();
+        situation.nodes.push(reach::Node { sessions, ..reach::Node::new(&node, speaker.interfaces.clone(), present) });
+        if node.is_ready {
+            situation.local_endpoints.extend_from_slice(&speaker.local_endpoints);
+            situation.unasked.extend(&speaker.unasked);
+        }
+    }
+    situation
+}
+
+/// The versions of all objects in which a user can edit a password. A write of a status changes no generation.
+pub(crate) fn password_versions(cache: &Cache) -> Vec<String> {
+    let with_spec = [Watched::Stacks, Watched::Objects(Kind::BGPPeer), Watched::Metallb(Kind::BGPPeer)];
+    let generations = with_spec.into_iter().flat_map(|it| cache.all(it)).map(|it| &it["metadata"]["generation"]);
+    let values = cache.all(Watched::Objects(Kind::ConfigMap)).filter(|it| cache.has_values_in(json::name(it)));
+    let versions = cache.all(Watched::PasswordSources).chain(values).map(|it| &it["metadata"]["resourceVersion"]);
+    generations.chain(versions).map(Value::to_string).collect()
 }
 
 /// The nodes whose speakers cannot reach all other speakers.

@@ -63,6 +63,8 @@ pub(super) struct Progress {
     pub(super) ownership: Ownership,
     pub(super) applied: ApplyResults,
     pub(super) has_written: bool,
+    /// A change waits for the first lists, for the holdings, or for the rest of its commit.
+    pub(super) is_postponed: bool,
     /// Every kind is served and has been listed.
     has_seen_all: bool,
     pub(super) evaluation: Option<Evaluation>,
@@ -90,6 +92,7 @@ impl Controller {
         let crd = self.context.cache.get(Watched::Definitions, "", &crds::schema::stack_crd_name());
         let Some(owner) = crd.and_then(client::owner) else {
             tracing::info!("the stack's CRD is deleted or being deleted; waiting for it; {APPLY_STACK_CRD}");
+            self.pool_changes.end_evaluation();
             return None;
         };
 
@@ -106,6 +109,7 @@ impl Controller {
             ownership: Ownership { namespace: self.context.setup.namespace.clone(), stack: name, owner },
             applied: ApplyResults::default(),
             has_written: false,
+            is_postponed: false,
             has_seen_all: false,
             evaluation: None,
             planned: None,
@@ -217,6 +221,9 @@ impl Controller {
     fn configure(&mut self, progress: &mut Progress) -> Step {
         progress.has_seen_all = self.may_configure(&progress.applied);
         if !progress.has_seen_all {
+            // A commit may have arrived while no operator was leading.
+            progress.is_postponed = self.context.now.instant < self.lists_due;
+            self.context.wake.at(progress.is_postponed.then_some(self.lists_due));
             self.conclude(progress)
         } else if progress.is_suspended() {
             self.follow_api_servers(progress)
@@ -227,6 +234,9 @@ impl Controller {
 
     /// Ends the writes of a reconcile, and prepares its report.
     pub(super) fn conclude(&mut self, progress: &mut Progress) -> Step {
+        if !progress.is_postponed {
+            self.pool_changes.end_evaluation();
+        }
         // Of all statuses, a prediction needs only the hold that the guard reads back.
         if self.context.setup.prediction == Some(Prediction::Approved) {
             return Step::WriteStatuses(progress.evaluation.take().map(Box::new));

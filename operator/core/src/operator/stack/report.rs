@@ -44,8 +44,6 @@ use std::time::{Duration, Instant};
 const PROGRESS_DELAY: Duration = Duration::from_millis(200);
 /// How often the Flux revision is read while the stack does not change.
 const SOURCE_PERIOD: Duration = Duration::from_secs(30);
-/// How long after startup the status waits for all lists before it is written from incomplete data.
-const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 /// The message for a suspended stack.
 const SUSPENDED: &str = "configuration is frozen by spec.suspend or the annotation lbstack.dev/reconcile: disabled";
 
@@ -111,11 +109,11 @@ enum Phase {
 }
 
 impl Reporter {
-    pub(super) fn new(now: Instant) -> Self {
+    pub(super) fn new(sync_deadline: Instant) -> Self {
         Self {
             writes: writes::Writes::default(),
             error_since: BTreeMap::new(),
-            sync_deadline: now + SYNC_TIMEOUT,
+            sync_deadline,
             obstacles: Obstacles::default(),
             metallb: metallb::Reported::default(),
             progress_since: None,

@@ -11,8 +11,9 @@ use ipnet::IpNet;
 use resolved::paths::Interface;
 use resolved::{Family, Target, any_matches};
 
+use super::working::{AddressFacts, PathReports, Stake};
 use super::{Announcement, Announcers, Holders, NodeState, Outlet, Speaker, SpeakerNodes, Via};
-use crate::reach::compare::is_accepted_by_router;
+use crate::cluster::Progress;
 use crate::reach::{Advertisement, Path, Peer, Way};
 use crate::text::{listed, named};
 
@@ -23,8 +24,15 @@ pub struct Comparison<'r> {
     pub old: Announcers<'r>,
     /// The speakers after the change.
     pub new: Announcers<'r>,
-    by_classes: RefCell<BTreeMap<[usize; 2], Rc<[Loss<'r>]>>>,
+    /// Without them, every path counts as working.
+    pub(super) reports: Option<&'r PathReports<'r>>,
+    /// Ten thousand addresses usually fall into a few classes.
+    working: RefCell<BTreeMap<Class, [Rc<Announcement<'r>>; 2]>>,
+    losses: RefCell<BTreeMap<Class, Rc<[Loss<'r>]>>>,
 }
+
+/// The classes of an address's paths before and after the change, and what decides which of them work.
+type Class = ([usize; 2], AddressFacts);
 
 /// A subnet or router to which no node announces an address any more.
 #[derive(Debug)]
@@ -39,25 +47,54 @@ pub struct Loss<'r> {
     pub remaining: Rc<[String]>,
     /// The address was answered only outside its own subnet, and the change repairs that.
     pub(crate) is_repair: bool,
-    /// Only nodes that are down or leaving led there, and the change no longer selects them.
+    /// The place, and the first node if only some nodes lose it.
+    exact_place: (String, Option<String>),
+    /// Only nodes that are leaving led there, and the change no longer selects them.
     pub(crate) retires_nodes: bool,
     /// The selector or interface that the change has broken, if there is one.
     obstacle: Option<String>,
+}
+
+impl Loss<'_> {
+    pub(crate) fn stake(&self, address: IpAddr) -> Stake {
+        let (place, node) = self.exact_place.clone();
+        Stake { address, place, node }
+    }
 }
 
 impl<'r> Comparison<'r> {
     /// Prepares the comparison of any number of addresses.
     #[must_use]
     pub fn new(old: &'r SpeakerNodes<'r>, new: &'r SpeakerNodes<'r>) -> Self {
-        Self { old: Announcers::new(old), new: Announcers::new(new), by_classes: RefCell::default() }
+        let (working, losses) = Default::default();
+        Self { old: Announcers::new(old), new: Announcers::new(new), reports: None, working, losses }
+    }
+
+    /// Counts only the paths that serve clients, or would serve them.
+    pub(crate) fn of_working_paths(self, reports: &'r PathReports<'r>) -> Self {
+        Self { reports: Some(reports), ..self }
+    }
+
+    /// The paths that count before and after the change.
+    pub(super) fn announcements(
+        &self,
+        address: IpAddr,
+        [former, holders]: [&Holders<'_>; 2],
+    ) -> (AddressFacts, [Rc<Announcement<'r>>; 2]) {
+        let all = [self.old.announcement(address, former), self.new.announcement(address, holders)];
+        let facts = self.facts(address, &all[0]);
+        let class = (all.each_ref().map(|side| side.paths.class), facts.clone());
+        let working = || all.each_ref().map(|side| self.working(side, address, &facts));
+        let working = self.working.borrow_mut().entry(class).or_insert_with(working).clone();
+        (facts, working)
     }
 
     /// The losses of an address, which these Services hold before and after the change.
-    pub fn losses(&self, address: IpAddr, [former, holders]: [&Holders<'_>; 2]) -> Rc<[Loss<'r>]> {
-        let (had, has) = (self.old.announcement(address, former), self.new.announcement(address, holders));
+    pub fn losses(&self, address: IpAddr, holders: [&Holders<'_>; 2]) -> Rc<[Loss<'r>]> {
+        let (facts, [had, has]) = self.announcements(address, holders);
         let of = |protocol| self.compare(address, protocol, &had, &has);
         let all = || [Protocol::Layer2, Protocol::Bgp].into_iter().flat_map(of).collect();
-        Rc::clone(self.by_classes.borrow_mut().entry([had.paths.class, has.paths.class]).or_insert_with(all))
+        Rc::clone(self.losses.borrow_mut().entry(([had.paths.class, has.paths.class], facts)).or_insert_with(all))
     }
 
     fn compare(
@@ -68,15 +105,14 @@ impl<'r> Comparison<'r> {
         has: &Announcement<'r>,
     ) -> Vec<Loss<'r>> {
         let [before, after] = [had, has].map(|it| it.places(address, protocol));
-        let lost = Vec::from_iter(before.into_iter().filter_map(|(place, mut outlets)| {
+        let mut lost = Vec::new();
+        for (place, outlets) in before {
             if !has.reaches(&outlets) {
-                return Some((place, outlets));
+                lost.push((place, Vec::new(), outlets));
+            } else if let nodes @ [_, ..] = &has.owners_without(&outlets, had, address)[..] {
+                lost.push((place, nodes.to_vec(), outlets));
             }
-            // Only the elected node answers, so the other nodes on the subnet do not make up for this one.
-            outlets.retain(|it| it.via.is_on_link(address) && has.answers_only_elsewhere(it.speaker, address));
-            let nodes = Vec::from_iter(outlets.iter().map(|it| it.speaker.name.to_owned()));
-            (!nodes.is_empty()).then(|| (format!("{place} on {}", named("node", &nodes)), outlets))
-        }));
+        }
         if lost.is_empty() {
             return Vec::new();
         }
@@ -85,7 +121,7 @@ impl<'r> Comparison<'r> {
         let known = self.old.obstacles(address, protocol, had);
         let mut obstacles = self.new.obstacles(address, protocol, has);
         obstacles.retain(|(_, text)| known.iter().all(|(_, old)| old != text));
-        let loss = |(place, outlets): (String, Vec<&Outlet<'r>>)| {
+        let loss = |(place, nodes, outlets): (String, Vec<String>, Vec<&Outlet<'r>>)| {
             let paths = outlets.iter().flat_map(|outlet| &outlet.paths);
             let paths =
                 BTreeMap::from_iter(paths.map(|it| ((it.advertisement.name, it.advertisement.origin, it.way()), *it)));
@@ -95,8 +131,10 @@ impl<'r> Comparison<'r> {
             // If nothing remains, the path that was meant to replace this one may lead elsewhere.
             let any = obstacles.first().filter(|_| remaining.is_empty());
             let obstacle = obstacles.iter().find(|(path, _)| leads_there(path)).or(any).map(|(_, text)| text.clone());
+            let obstacle = obstacle.or_else(|| has.fault_towards(&outlets).filter(|_| nodes.is_empty()));
             Loss {
-                place,
+                place: if nodes.is_empty() { place.clone() } else { format!("{place} on {}", named("node", &nodes)) },
+                exact_place: (place, nodes.first().cloned()),
                 protocol,
                 paths: paths.into_values().collect(),
                 remaining: Rc::clone(&remaining),
@@ -119,12 +157,8 @@ impl<'r> Comparison<'r> {
 
     /// The routers that an address loses if they refuse an edited peer, each with the name of that peer. The staged
     /// rollout cannot protect them, because no node would keep a session with the old settings.
-    pub(crate) fn unstaged_routers(
-        &self,
-        address: IpAddr,
-        [former, holders]: [&Holders<'_>; 2],
-    ) -> Vec<(String, &'r str)> {
-        let (had, has) = (self.old.announcement(address, former), self.new.announcement(address, holders));
+    pub(crate) fn unstaged_routers(&self, address: IpAddr, holders: [&Holders<'_>; 2]) -> Vec<(String, &'r str)> {
+        let (_, [had, has]) = self.announcements(address, holders);
         let is_staged = self.new.nodes.reach.is_staged();
         if is_staged && !self.new.nodes.are_known {
             return Vec::new();
@@ -133,9 +167,8 @@ impl<'r> Comparison<'r> {
         let mut routers = Vec::new();
         for (router, before) in had.places(address, Protocol::Bgp) {
             // Settings that work nowhere have nothing to lose, and the edit may be their fix.
-            let works =
-                |it: &Outlet<'_>| it.via.peer().is_some_and(|peer| !it.speaker.unproved_peers.contains(peer.name()));
-            if !before.iter().any(|outlet| works(outlet)) {
+            let session = |outlet: &Outlet<'_>| self.session(outlet.speaker, outlet.via.peer()?);
+            if before.iter().all(|outlet| session(outlet) == Some(Progress::Waiting)) {
                 continue;
             }
 
@@ -143,7 +176,7 @@ impl<'r> Comparison<'r> {
             after.retain(|now| before.iter().any(|was| now.is_to_place_of(was)));
             let staying = after.iter().filter(|now| before.iter().any(|was| now.continues(was)));
             let staying = BTreeSet::from_iter(staying.map(|it| it.speaker.name));
-            if (is_staged && staying.len() > 1) || after.iter().any(|now| now.is_accepted(&before, is_staged)) {
+            if (is_staged && staying.len() > 1) || after.iter().any(|now| self.needs_no_consent(now, &before)) {
                 continue;
             }
             routers.extend(after.first().and_then(|it| it.via.peer()).map(|peer| (router, peer.name())));
@@ -151,7 +184,16 @@ impl<'r> Comparison<'r> {
         routers
     }
 
-    /// Whether the outlet's node is down or leaving, and the change takes it out of a selector.
+    /// Whether the router of the outlets `before` needs no change for the session of a new outlet.
+    fn needs_no_consent(&self, outlet: &Outlet<'_>, before: &[&Outlet<'_>]) -> bool {
+        let Some(new) = outlet.via.peer() else { return false };
+        match before.iter().find(|was| outlet.continues(was)).and_then(|was| was.via.peer()) {
+            Some(own) => self.is_accepted(own, new),
+            None => before.iter().filter_map(|was| was.via.peer()).any(|old| self.is_accepted(old, new)),
+        }
+    }
+
+    /// Whether the outlet's node is leaving, and the change takes it out of a selector.
     fn retires(&self, Outlet { speaker, paths, .. }: &Outlet<'r>) -> bool {
         let SpeakerNodes { reach, speakers, .. } = self.new.nodes;
         let drops_node = |path: &Path<'_, '_>| {
@@ -218,15 +260,49 @@ impl<'r> Announcement<'r> {
         places
     }
 
-    /// Whether a node can win the layer-2 election, but answers only outside the address's subnet.
-    fn answers_only_elsewhere(&self, speaker: &Speaker<'_>, address: IpAddr) -> bool {
-        let of_node = self.outlets.iter().filter(|it| it.speaker.name == speaker.name).map(|it| it.via);
-        let mut interfaces = of_node.filter(|via| matches!(via, Via::Interface(_))).peekable();
-        interfaces.peek().is_some() && !interfaces.any(|via| via.is_on_link(address))
+    /// The nodes that can win the layer-2 election and do not answer on a segment of the `former` configuration. Only the
+    /// elected node answers, so the other nodes on that segment do not make up for them.
+    ///
+    /// A node counts if it has lost the address's own subnet, or if it is new and all former nodes had the segment.
+    fn owners_without(&self, segment: &[&Outlet<'_>], former: &Self, address: IpAddr) -> Vec<String> {
+        let on_segment = BTreeSet::from_iter(segment.iter().map(|outlet| outlet.speaker.name));
+        let former_owners = former.interfaces_by_node();
+        let had_all = segment.iter().all(|outlet| matches!(outlet.via, Via::Interface(_)))
+            && former_owners.keys().all(|node| on_segment.contains(node));
+        let on_link = segment.iter().filter(|outlet| outlet.via.is_on_link(address));
+        let on_link = BTreeSet::from_iter(on_link.map(|outlet| outlet.speaker.name));
+
+        let mut nodes = Vec::new();
+        for (node, outlets) in self.interfaces_by_node() {
+            let leaves_subnet = on_link.contains(node) && !outlets.iter().any(|outlet| outlet.via.is_on_link(address));
+            let joins_without = had_all
+                && !former_owners.contains_key(node)
+                && !outlets.iter().any(|outlet| segment.iter().any(|theirs| outlet.is_to_place_of(theirs)));
+            if leaves_subnet || joins_without {
+                nodes.push(node.to_owned());
+            }
+        }
+        nodes
+    }
+
+    fn interfaces_by_node(&self) -> BTreeMap<&str, Vec<&Outlet<'r>>> {
+        let mut by_node = BTreeMap::<_, Vec<_>>::new();
+        for outlet in self.outlets.iter().filter(|outlet| matches!(outlet.via, Via::Interface(_))) {
+            by_node.entry(outlet.speaker.name).or_default().push(outlet);
+        }
+        by_node
+    }
+
+    /// Why the outlets that lead to the place of these others do not work, if there are any.
+    fn fault_towards(&self, place: &[&Outlet<'_>]) -> Option<String> {
+        let there = self.broken.iter().filter(|(ours, _)| place.iter().any(|theirs| ours.is_to_place_of(theirs)));
+        let (_, fault) = there.clone().next()?;
+        let nodes = BTreeSet::from_iter(there.map(|(outlet, _)| outlet.speaker.name.to_owned()));
+        Some(fault.explain(&named("node", &Vec::from_iter(nodes))))
     }
 
     /// Whether some node announces the address to the place of these outlets of another configuration.
-    fn reaches(&self, place: &[&Outlet<'_>]) -> bool {
+    pub(super) fn reaches(&self, place: &[&Outlet<'_>]) -> bool {
         place.iter().any(|theirs| self.outlets.iter().any(|ours| ours.is_to_place_of(theirs)))
     }
 }
@@ -244,24 +320,12 @@ fn repairs_layer2(address: IpAddr, had: &Announcement<'_>, has: &Announcement<'_
 
 impl Outlet<'_> {
     /// Whether it leads to the same subnet or router as an outlet of another configuration.
-    fn is_to_place_of(&self, other: &Outlet<'_>) -> bool {
+    pub(super) fn is_to_place_of(&self, other: &Outlet<'_>) -> bool {
         match (self.via, other.via) {
             (Via::Peer(a), Via::Peer(b)) => is_same_router(a, b),
             (Via::Peer(_), _) | (_, Via::Peer(_)) => false,
             (Via::Interface(a), Via::Interface(b)) => is_same_segment((self.speaker, a), (other.speaker, b)),
             (Via::UnknownInterface, _) | (_, Via::UnknownInterface) => true,
-        }
-    }
-
-    /// Whether the router of the outlets `before` needs no change for this session. The staged renumbering of a router
-    /// counts too, because it needs no approval.
-    fn is_accepted(&self, before: &[&Outlet<'_>], is_staged: bool) -> bool {
-        let Some(new) = self.via.peer() else { return false };
-        let own = before.iter().find(|was| self.continues(was)).and_then(|was| was.via.peer());
-        match own {
-            Some(old) if is_staged && !new.resolved.config.has_same_router(&old.resolved.config) => true,
-            Some(old) => is_accepted_by_router(old, new),
-            None => before.iter().filter_map(|was| was.via.peer()).any(|old| is_accepted_by_router(old, new)),
         }
     }
 
@@ -271,10 +335,11 @@ impl Outlet<'_> {
     }
 }
 
-/// A peer that keeps its name renumbers its router. The staged rollout tries the new address on one node first.
+/// A peer that keeps its name and its AS number renumbers its router. The staged rollout tries the new address on one node
+/// first.
 fn is_same_router(a: &Peer<'_>, b: &Peer<'_>) -> bool {
     let (a, b) = (&a.resolved.config, &b.resolved.config);
-    a.name == b.name || (a.vrf == b.vrf && a.has_same_router(b))
+    (a.name == b.name && (a.peer_asn == b.peer_asn || a.has_same_router(b))) || (a.vrf == b.vrf && a.has_same_router(b))
 }
 
 /// Subnets identify a segment. An interface without an address has only its name, which may differ between nodes during a
@@ -290,12 +355,12 @@ fn is_same_segment((of_a, a): (&Speaker<'_>, Interface<'_>), (of_b, b): (&Speake
 }
 
 impl Via<'_> {
-    fn is_on_link(self, address: IpAddr) -> bool {
+    pub(super) fn is_on_link(self, address: IpAddr) -> bool {
         matches!(self, Self::Interface(interface) if interface.is_on_link(address))
     }
 
     /// The subnet or router, in the words of a message.
-    fn place(self, address: IpAddr) -> String {
+    pub(super) fn place(self, address: IpAddr) -> String {
         match self {
             Self::UnknownInterface => Way::Layer2.to_string(),
             Self::Interface(interface) => {

@@ -9,9 +9,10 @@ use crate::stack::children::diff::Observed;
 use crate::stack::children::{
     config_maps, headless_service, materialised, membership_secret, metallb, node_rules, passwords,
 };
+use crate::stack::configuration::annex::Annex;
 use crate::stack::input::password::Passwords;
 use crate::stack::object::{Child, Kind, ObjectId, Ownership};
-use crds::configuration::{Content, Turns};
+use crds::configuration::Content;
 use crds::{Configuration, LoadBalancerStackSpec};
 use std::collections::BTreeSet;
 
@@ -50,8 +51,8 @@ pub struct PlanInput<'a> {
     pub spec: Option<&'a LoadBalancerStackSpec>,
     /// The configuration to activate, if any.
     pub configuration: Option<&'a Configuration>,
-    /// The turns of a staged rollout.
-    pub turns: &'a Turns,
+    /// What is stored beside it. Its speakers are planned if the stack exists but has no spec.
+    pub annex: &'a Annex,
     /// The operator's own pod.
     pub own: &'a OwnPod,
 }
@@ -118,17 +119,17 @@ impl Plan {
 /// Computes the plan.
 #[must_use]
 pub fn plan(input: PlanInput<'_>) -> Plan {
-    let PlanInput { ownership, spec, configuration, turns, own } = input;
+    let PlanInput { ownership, spec, configuration, annex, own } = input;
     let mut steps = Vec::new();
     if let Some(spec) = spec {
         steps.push((StepName::Membership, vec![membership_secret(ownership)]));
         steps.push((StepName::Objects, materialised(ownership, spec)));
     }
     if let Some(configuration) = configuration {
-        steps.push((StepName::Configuration, config_maps(ownership, configuration, turns)));
+        steps.push((StepName::Configuration, config_maps(ownership, configuration, annex)));
     }
-    if let Some(spec) = spec {
-        let settings = settings(spec);
+    let accepted = ownership.stack.as_ref().and(annex.speakers.as_ref()).map(|speakers| speakers.settings.clone());
+    if let Some(settings) = spec.map(settings).or(accepted) {
         let children = vec![headless_service(ownership, &settings), speakers(ownership, &settings, own)];
         steps.push((StepName::Speakers, children));
     }

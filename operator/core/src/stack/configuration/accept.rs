@@ -1,8 +1,8 @@
 //! Validates the stack and the direct objects together, and produces the content of the accepted configuration.
 //!
 //! A direct object is one that a user created as a separate resource. The stack is accepted as a whole: after any
-//! error, its last valid version stays active. Each direct object is accepted on its own. If two conflict, the active
-//! one wins, and otherwise the older one. Removed addresses that Services still hold stay in the configuration as
+//! error, its last valid version stays active. Each direct object is accepted on its own. If two conflict, the one
+//! that has changed is invalid. Removed addresses that Services still hold stay in the configuration as
 //! draining ranges.
 //!
 //! The result does not depend on the order of the input.
@@ -25,6 +25,7 @@ mod direct;
 mod draining;
 mod inline;
 mod pools;
+mod precedence;
 mod size;
 
 pub(super) use size::largest_field;

@@ -3,11 +3,13 @@
 //! Both depend only on the two configurations, never on the Services. `lbstack plan` can therefore compute them without
 //! a cluster, and an approval cannot expire because a Service was created in the meantime.
 
-use super::accept::without_holders;
+use super::accept::{digest_of_offered, without_holders};
 use crate::digest::digest_of;
+use crate::stack::status::kstatus::CROSS_OBJECT_DEBOUNCE;
 use crds::configuration::Content;
 use serde_json::json;
 use std::collections::VecDeque;
+use std::time::Instant;
 
 pub mod losses;
 
@@ -31,13 +33,26 @@ pub fn required(active: &Content, wanted: &Content) -> Vec<Loss> {
 /// a number.
 ///
 /// The ID covers the speakers' placement whenever that changes, so that it approves no later typo there. It never covers
-/// their ports.
+/// their ports, or the labels of pools, which Flux and Helm add after `plan` has read the files.
 #[must_use]
 pub fn id(active: &Content, wanted: &Content) -> String {
-    let [mut old, mut new] = [active, wanted].map(covered_by_id);
+    id_of(active, wanted, covered_by_id)
+}
+
+/// The IDs that approve a change. 0.9.0 included the labels of pools, and git may still have such an ID.
+pub(super) fn accepted_ids(active: &Content, wanted: &Content) -> [String; 2] {
+    [id(active, wanted), id_of(active, wanted, with_labels)]
+}
+
+fn id_of(active: &Content, wanted: &Content, covered: fn(&Content) -> Content) -> String {
+    let [mut old, mut new] = [active, wanted].map(covered);
     if changes_placement(active, wanted) {
         old.speaker_placement.clone_from(&active.speaker_placement);
         new.speaker_placement = Some(wanted.speaker_placement.clone().unwrap_or_default());
+    }
+    // `plan` needs the cluster to know the revision, so it counts only if nothing else tells two such changes apart.
+    if old == new && active.password_revision != wanted.password_revision {
+        new.password_revision = wanted.password_revision;
     }
     format!("change-{}", &digest_of(&json!([old, new]))[..ID_DIGITS])
 }
@@ -56,14 +71,37 @@ fn changes_placement(active: &Content, wanted: &Content) -> bool {
 /// A commit is applied object by object, so its harmless objects may become active before its approval arrives. The ID
 /// that `lbstack plan` printed then starts from one of these.
 #[derive(Debug, Default)]
-pub struct History(VecDeque<Content>);
+pub struct History {
+    earlier: VecDeque<Content>,
+    /// The digest of what git last asked for, and when that arrived.
+    wanted: Option<(String, Instant)>,
+    /// How many of the `earlier` configurations the latest commit has replaced.
+    replaced_by_commit: usize,
+}
 
 impl History {
+    /// Takes what git asks for. A change that follows another within [`CROSS_OBJECT_DEBOUNCE`] is of the same commit.
+    pub fn handle_wanted(&mut self, wanted: &Content, now: Instant) {
+        let digest = digest_of(&json!([digest_of_offered(wanted), wanted.speaker_placement, wanted.password_revision]));
+        if self.wanted.as_ref().is_some_and(|(known, _)| *known == digest) {
+            return;
+        }
+        if self.wanted.replace((digest, now)).is_none_or(|(_, arrived)| arrived + CROSS_OBJECT_DEBOUNCE <= now) {
+            self.replaced_by_commit = 0;
+        }
+    }
+
+    /// The configuration that was active before the latest commit, if a part of that commit has replaced it.
+    pub(super) fn before_commit(&self) -> Option<&Content> {
+        self.earlier.get(self.replaced_by_commit.checked_sub(1)?)
+    }
+
     /// Records that `active` has replaced `former`.
     pub fn record(&mut self, former: &Content, active: &Content) {
         if covered_by_id(former) != covered_by_id(active) {
-            self.0.push_front(former.clone());
-            self.0.truncate(HISTORY_LENGTH);
+            self.earlier.push_front(former.clone());
+            self.earlier.truncate(HISTORY_LENGTH);
+            self.replaced_by_commit += 1;
         }
     }
 
@@ -74,12 +112,18 @@ impl History {
         if covered_by_id(active) == wanted {
             return Vec::new();
         }
-        self.0.iter().take_while(|earlier| covered_by_id(earlier) != wanted).collect()
+        self.earlier.iter().take_while(|earlier| covered_by_id(earlier) != wanted).collect()
     }
 }
 
-/// The part of a configuration that every ID covers.
+/// The part of a configuration that every ID covers. A label that a selector matches shows in the advertisement's pools.
 fn covered_by_id(content: &Content) -> Content {
+    let mut content = with_labels(content);
+    content.pools.iter_mut().for_each(|pool| pool.labels.clear());
+    content
+}
+
+fn with_labels(content: &Content) -> Content {
     let mut content = Content { speaker_placement: None, ..without_holders(content) };
     content.speakers.ports = None;
     content

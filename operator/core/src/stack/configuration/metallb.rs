@@ -235,11 +235,10 @@ pub(super) fn keep_lost_unless_approved(
     }
 
     let removed = remove();
-    let id = removed.content.as_ref().map(|wanted| super::approval::id(active, wanted));
-    if id.is_some() && removed.approved() == id.as_deref() {
+    if removed.content.as_ref().is_some_and(|wanted| removed.approves(active, wanted)) {
         return removed;
     }
-    kept.metallb.removal_id = id;
+    kept.metallb.removal_id = removed.content.map(|wanted| super::approval::id(active, &wanted));
     kept
 }
 

@@ -32,7 +32,9 @@ pub fn hold_after_loss(evaluation: &mut Evaluation, stack: Option<&Stack>) {
     let Some(wanted) = &evaluation.content else { return };
     let last = stack.and_then(|stack| stack.status.history.first());
     let id = approval::id(&Content::default(), wanted);
-    if last.is_some_and(|last| last.digest == active::digest(wanted)) || evaluation.approved() == Some(&id) {
+    if last.is_some_and(|last| last.digest == active::digest(wanted))
+        || evaluation.approves(&Content::default(), wanted)
+    {
         return;
     }
 

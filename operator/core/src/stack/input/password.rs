@@ -81,8 +81,12 @@ pub fn of_collected(secret: Option<&Value>) -> Passwords {
 #[must_use]
 pub fn revision(collected: &Passwords, active: u64, wanted: &Passwords) -> u64 {
     let stored = collected.get(PASSWORD_REVISION_KEY).and_then(|it| str::from_utf8(&it.0).ok()?.parse::<u32>().ok());
-    let is_changed = wanted.iter().any(|(peer, new)| collected.get(peer).is_some_and(|old| old != new));
-    active.max(stored.unwrap_or_default().into()) + u64::from(is_changed)
+    active.max(stored.unwrap_or_default().into()) + u64::from(changed(collected, wanted).next().is_some())
+}
+
+/// The peers that have a password, and get another.
+pub fn changed<'a>(collected: &Passwords, wanted: &'a Passwords) -> impl Iterator<Item = &'a String> {
+    wanted.iter().filter(|(peer, new)| collected.get(*peer).is_some_and(|old| old != *new)).map(|(peer, _)| peer)
 }
 
 /// A reference to that Secret.

@@ -129,11 +129,11 @@ fn a_service_whose_range_is_removed_gets_a_draining_event() {
     let mut cluster = Cluster::with_pool();
     cluster.put_service("a", &[]);
     cluster.start();
-    cluster.run(secs(1));
+    cluster.run(secs(32));
     cluster.put_pool("198.51.100.0/29");
     cluster.run(secs(5));
     assert_eq!(cluster.addresses("a"), ["192.0.2.0"]);
-    assert_eq!(events(&cluster, "a"), ["IPAllocated", "Draining"]);
+    assert_eq!(events(&cluster, "a"), ["IPAllocated", "NoSpeaker", "Draining"]);
 }
 
 /// A cluster with a waiting Service and no active configuration.

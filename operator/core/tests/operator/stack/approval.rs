@@ -7,14 +7,17 @@ fn guarded() -> Value {
 }
 
 #[test]
-fn a_held_change_writes_nothing_before_or_after_a_restart() {
+fn a_held_change_writes_only_its_record_and_nothing_after_a_restart() {
     let mut cluster = Cluster::with_node();
     cluster.set_spec(guarded());
     cluster.start();
     cluster.settle();
     cluster.take_stack_writes();
+    let active = cluster.configuration();
     cluster.set_spec(json!({"speakers": {"logLevel": "debug"}}));
     cluster.settle();
+    let record = ["apply ConfigMap/lbstack-configuration-copy", "apply ConfigMap/lbstack-configuration"];
+    assert_eq!((changes(&cluster.take_stack_writes()), cluster.configuration()), (record.to_vec(), active));
     cluster.start();
     cluster.settle();
     assert_eq!(cluster.is("Stalled"), "True/ApprovalRequired");

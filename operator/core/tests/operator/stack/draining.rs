@@ -51,7 +51,8 @@ fn a_shrunk_pool_drains_in_both_statuses_until_the_last_holder_is_gone_and_the_s
 #[test]
 fn a_pool_that_is_gone_drains_in_the_status_of_the_stack() {
     let mut cluster = holding("192.0.2.0/28", 1);
-    cluster.edit(STACK, |stack| stack["spec"] = json!({"onRemoval": "Renumber", "drainFor": "20s"}));
+    let paused = json!({"name": "b", "addresses": ["198.51.100.0/28"], "paused": true});
+    cluster.edit(STACK, |stack| stack["spec"] = json!({"onRemoval": "Renumber", "drainFor": "20s", "pools": [paused]}));
     cluster.settle();
     assert!(!cluster.has(POOL), "a status brought it back");
     let text = condition_text(&cluster, STACK);

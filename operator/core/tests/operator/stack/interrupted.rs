@@ -23,7 +23,9 @@ fn a_change_that_takes_addresses_waits_two_seconds_for_the_rest_of_its_commit() 
     let mut cluster = renumbering();
     let before = cluster.number();
     let spec = |name: &str| json!({"onRemoval": "Renumber", "pools": [{"name": name, "addresses": ["192.0.2.0/28"]}]});
-    cluster.set_spec(json!({"onRemoval": "Renumber"}));
+    let paused = json!({"name": "paused", "addresses": ["198.51.100.0/28"], "paused": true});
+    let without = json!({"onRemoval": "Renumber", "pools": [paused]});
+    cluster.set_spec(without.clone());
     cluster.run(millis(1_500));
     assert_eq!(cluster.number(), before);
     cluster.set_spec(spec("b"));
@@ -33,7 +35,7 @@ fn a_change_that_takes_addresses_waits_two_seconds_for_the_rest_of_its_commit() 
         (before + 1, &json!("b")),
         "nobody lost anything in between"
     );
-    cluster.set_spec(json!({"onRemoval": "Renumber"}));
+    cluster.set_spec(without);
     cluster.settle();
     assert_eq!(cluster.number(), before + 2, "a change that persists becomes active");
     assert_eq!(pools(&cluster)[0]["draining"], json!(["192.0.2.1"]));

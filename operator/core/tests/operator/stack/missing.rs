@@ -17,10 +17,10 @@ fn answering_on(interface: &str) -> Value {
     json!({"pools": [{"name": "a", "addresses": ["192.0.2.0/28"]}], "l2Advertisements": [advertisement]})
 }
 
-/// Deletes ConfigMaps while no operator runs.
-fn restart_without(cluster: &mut Cluster, config_maps: &[Name]) {
+/// Deletes objects while no operator runs.
+fn restart_without(cluster: &mut Cluster, objects: &[Name]) {
     cluster.kill();
-    config_maps.iter().for_each(|name| cluster.remove(*name));
+    objects.iter().for_each(|name| cluster.remove(*name));
     cluster.start();
     cluster.settle();
 }
@@ -95,14 +95,65 @@ fn deleted_daemonset_returns_and_approves_nothing() {
 }
 
 #[test]
+fn new_leader_restores_the_accepted_speakers_while_a_commit_is_held_or_invalid() {
+    for refused in [answering_on("eht0"), json!({"pools": [{"name": "a", "addresses": ["192.0.2.0/42"]}]})] {
+        let mut cluster = running();
+        cluster.edit(STACK, |stack| stack["spec"]["speakers"] = json!({"logLevel": "debug"}));
+        cluster.settle();
+        let accepted = cluster.get(SET)["spec"].clone();
+        cluster.set_spec(refused);
+        cluster.settle();
+        restart_without(&mut cluster, &[SET]);
+        assert_eq!((&cluster.get(SET)["spec"], cluster.number()), (&accepted, 1));
+    }
+}
+
+#[test]
+fn hold_outlasts_the_interface_and_the_leader_and_ends_when_the_new_name_appears() {
+    let mut cluster = running();
+    cluster.set_spec(answering_on("lan0"));
+    cluster.settle();
+    cluster.report("node", json!({"member": {"rule": 1}}));
+    restart_without(&mut cluster, &[]);
+    assert_eq!((cluster.number(), cluster.is("Stalled")), (1, "True/WouldWithdraw".to_owned()));
+
+    let mut renamed = member("192.0.2.0/24");
+    renamed["interfaces"][0]["name"] = json!("lan0");
+    cluster.report("node", json!({"member": renamed}));
+    cluster.settle();
+    assert_eq!(cluster.number(), 2);
+    assert!(cluster.get(CONFIG)["data"]["held.json"].is_null());
+}
+
+#[test]
+fn held_password_outlasts_its_session_until_git_has_another() {
+    let with_password = |password: &str| {
+        let peer = json!({"name": "tor", "myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.254", "password": password});
+        json!({"pools": [{"name": "a", "addresses": ["192.0.2.0/28"]}], "bgpPeers": [peer]})
+    };
+    let session =
+        |state| json!({"member": member("192.0.2.0/24"), "bgp": {"sessions": [{"peer": "tor", "state": state}]}});
+    let mut cluster = running();
+    cluster.set_spec(with_password("first"));
+    cluster.settle();
+
+    for (password, state, number) in [("secnod", "Established", 2), ("secnod", "Idle", 2), ("second", "Idle", 3)] {
+        cluster.report("node", session(state));
+        cluster.set_spec(with_password(password));
+        cluster.run(secs(5));
+        assert_eq!(cluster.number(), number, "{password} while {state}");
+    }
+}
+
+#[test]
 fn lost_configuration_returns_from_its_copy_and_the_commit_stays_held() {
     let mut cluster = running();
-    let stored = cluster.get(CONFIG)["data"].clone();
     cluster.set_spec(answering_on("eht0"));
     cluster.settle();
+    let stored = cluster.get(CONFIG)["data"].clone();
     restart_without(&mut cluster, &[CONFIG]);
     assert_eq!(cluster.is("Stalled"), "True/WouldWithdraw");
-    assert_eq!(cluster.get(CONFIG)["data"], stored);
+    assert_eq!((&cluster.get(CONFIG)["data"], cluster.number()), (&stored, 1));
 
     cluster.set_spec(answering_on("eth0"));
     cluster.settle();

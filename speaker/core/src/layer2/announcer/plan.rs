@@ -59,6 +59,7 @@ pub(super) struct Assignment<'a> {
     pub(super) previous: &'a Plan,
     pub(super) elected: &'a Announcements,
     pub(super) hand_over: &'a AddressSet,
+    pub(super) unasked: &'a AddressSet,
     pub(super) ownership: &'a Ownership,
     pub(super) route_probes: &'a RouteProbes,
     pub(super) silent_on: &'a BTreeSet<SegmentId>,
@@ -107,7 +108,7 @@ impl Assignment<'_> {
             answer.set(address, take);
         }
         let gateways = Gateways::new(&link.interface.subnets, &link.gateways);
-        Wanted { answer, hand_over: self.hand_over.clone(), gateways }
+        Wanted { answer, hand_over: self.hand_over.clone(), gateways, unasked: self.unasked.clone() }
     }
 }
 

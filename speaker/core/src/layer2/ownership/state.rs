@@ -185,6 +185,7 @@ impl State {
             }
             Output::HandedOver { .. }
             | Output::Unused { .. }
+            | Output::Asked { .. }
             | Output::Send { .. }
             | Output::Join { .. }
             | Output::Leave { .. }
@@ -299,6 +300,7 @@ impl Owner {
             Output::Taken { .. } | Output::TakenBack { .. } => Self::Local(self.take()),
             Output::HandedOver { to: None, .. }
             | Output::Unused { .. }
+            | Output::Asked { .. }
             | Output::InUse { .. }
             | Output::Conflict { .. }
             | Output::Send { .. }

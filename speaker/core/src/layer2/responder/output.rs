@@ -86,6 +86,11 @@ pub enum Output {
         /// Whether the responder defended it with an announcement, at most once per 10 s (RFC 5227 §2.4 (c)).
         defended: bool,
     },
+    /// A foreign host has asked for an address of [`Wanted::unasked`](super::Wanted::unasked).
+    Asked {
+        /// The address.
+        address: IpAddr,
+    },
     /// The graceful leave has finished, and no address is answered any more.
     LeaveComplete,
     /// A received frame was ignored, or an outgoing frame was discarded.

@@ -302,6 +302,20 @@ fn full_output_queue_drops_frames_and_reports_it() {
     assert!(answers(&mut responder, ONE, now));
 }
 
+#[test]
+fn only_a_foreign_hosts_request_for_an_unasked_address_is_reported() {
+    for [one, two] in FAMILIES {
+        let (mut responder, now) = holding(&[one, two]);
+        responder.handle_wanted(&Wanted { unasked: [one].into_iter().collect(), ..want(&[one, two], &[]) }, now);
+        for frame in [asks(LOW, one), asks(HOST, two), asks(HOST, one)] {
+            responder.handle_frame(&frame, now);
+        }
+        let mut outputs = drain(&mut responder);
+        outputs.retain(|output| matches!(output, Output::Asked { .. }));
+        assert_eq!(outputs, [Output::Asked { address: one }]);
+    }
+}
+
 fn addresses(numbers: std::ops::Range<u32>) -> Vec<Ipv4Addr> {
     numbers.map(|number| Ipv4Addr::from(0x0a00_0000 + number)).collect()
 }

@@ -260,6 +260,7 @@ impl Speaker {
                 Output::Taken { .. }
                 | Output::TakenBack { .. }
                 | Output::Unused { .. }
+                | Output::Asked { .. }
                 | Output::Heard { .. }
                 | Output::Join { .. }
                 | Output::Leave { .. }

@@ -8,6 +8,7 @@
 
 use super::{Chooser, grant};
 use crate::address::Refusal;
+use crate::address::input::request::Request;
 use crate::address::registry::pool::Pool;
 use crate::address::status::allocation::Held;
 use crds::condition::WaitingReason;
@@ -122,6 +123,33 @@ impl Chooser<'_> {
             let protected_port = automatic().find_map(|pool| self.protected_port(pool, family));
             protected_port.unwrap_or_else(|| self.why_none(family, pools()))
         })
+    }
+
+    /// Whether lbstack has just picked an address that it would not pick from the pools as they are now. Another free
+    /// address of the same pool is no reason to move, and a removed address drains if there is no other.
+    pub(super) fn is_outdated_pick(&self, address: IpAddr, request: &Request) -> bool {
+        if self.picks_again_since.is_none_or(|since| !self.registry.is_new_pick(address, since)) {
+            return false;
+        }
+        let family = Family::of(address);
+        let Some(pool) = self.pool_index.offering(address) else {
+            return match &request.pools[..] {
+                [] => self.of_any_pool(family).is_ok(),
+                names => names.iter().all(|name| self.of_named_pool(name, family).is_ok()),
+            };
+        };
+        if self.usable(pool).is_err() || pool.reserved.contains_key(&address) || self.reserved(pool, family).is_some() {
+            return true;
+        }
+        if !request.pools.is_empty() {
+            return false;
+        }
+
+        let is_better = |other: Held| {
+            let offering = self.pool_index.offering(other.address);
+            offering.is_some_and(|its| its.rank() < pool.rank() || its.reserved.contains_key(&other.address))
+        };
+        !pool.auto_assign || self.of_any_pool(family).is_ok_and(is_better)
     }
 
     /// Whether no Service holds `address`, but one requests it or a foreign host answered for it.

@@ -31,7 +31,7 @@ fn spec() -> LoadBalancerStackSpec {
 fn whole() -> Plan {
     let configuration = Configuration { number: 7, digest: "d".to_owned(), content: Content::default() };
     plan(PlanInput {
-        turns: &Default::default(),
+        annex: &Annex::default(),
         ownership: &ownership(),
         spec: Some(&spec()),
         configuration: Some(&configuration),
@@ -124,7 +124,7 @@ fn the_membership_secret_is_planned_without_its_key() {
 #[test]
 fn without_a_stack_only_the_configuration_is_planned() {
     let nothing = plan(PlanInput {
-        turns: &Default::default(),
+        annex: &Annex::default(),
         ownership: &ownership(),
         spec: None,
         configuration: None,
@@ -133,7 +133,7 @@ fn without_a_stack_only_the_configuration_is_planned() {
     assert_eq!(nothing.steps, []);
     let configuration = Configuration::default();
     let direct = plan(PlanInput {
-        turns: &Default::default(),
+        annex: &Annex::default(),
         ownership: &ownership(),
         spec: None,
         configuration: Some(&configuration),
@@ -149,7 +149,7 @@ fn the_headless_service_selects_speakers_names_their_metrics_and_has_no_address(
         let speakers = serde_json::from_value(json!({"ports": ports})).unwrap();
         let spec = LoadBalancerStackSpec { speakers: Some(speakers), ..spec() };
         let plan = plan(PlanInput {
-            turns: &Default::default(),
+            annex: &Annex::default(),
             ownership: &ownership(),
             spec: Some(&spec),
             configuration: None,
@@ -172,14 +172,14 @@ fn renaming_a_stack_restarts_no_speaker() {
     let renamed = Ownership { stack: Some("other".to_owned()), ..ownership() };
     let spec = spec();
     let one = plan(PlanInput {
-        turns: &Default::default(),
+        annex: &Annex::default(),
         ownership: &ownership(),
         spec: Some(&spec),
         configuration: None,
         own: &own(),
     });
     let two = plan(PlanInput {
-        turns: &Default::default(),
+        annex: &Annex::default(),
         ownership: &renamed,
         spec: Some(&spec),
         configuration: None,

@@ -9,6 +9,7 @@ mod peer;
 mod pools;
 mod scope;
 
+use super::precedence::{Standing, by_precedence};
 use super::{AcceptInput, DirectResult, StackPart};
 use crate::address::input::notation;
 use crate::stack::error::ErrorCollector;
@@ -16,7 +17,7 @@ use crate::stack::input::manifests::Direct;
 use crate::stack::input::password::Passwords;
 use crds::condition::Reason;
 use crds::configuration::{Accepted, AcceptedBGPAdvertisement, AcceptedPool, Content, Origin};
-use crds::{BFDProfileSpec, BGPAdvertisementSpec, LoadBalancerStackSpec};
+use crds::{BFDProfileSpec, BGPAdvertisementSpec, BGPPeerSpec, CommunitySpec, LoadBalancerStackSpec};
 use pools::Pools;
 use scope::Scope;
 use std::collections::BTreeSet;
@@ -98,14 +99,19 @@ fn accept_aliases(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectR
         StackPart::Kept | StackPart::Gone { .. } => BTreeSet::new(),
     };
     let mut results = Vec::new();
-    for object in by_precedence(&input.direct.communities, |_| false) {
+    let standing = |object: &Direct<CommunitySpec>| {
+        let is_active = |alias| input.present.communities.contains(alias);
+        let aliases = &object.spec.communities;
+        Standing::of(aliases.iter().any(is_active).then(|| aliases.iter().all(is_active)))
+    };
+    for object in by_precedence(&input.direct.communities, standing) {
         let aliases = &object.spec.communities;
         let (result, ()) = validate("Community", object, |scope| {
             for alias in aliases {
                 let mut scope = scope.item("communities", &alias.name);
                 community::validate_alias(alias, &mut scope);
                 if taken.contains(alias.name.as_str()) {
-                    let why = "the stack or an older Community defines this alias too; remove it from one of them";
+                    let why = "the stack or another Community defines this alias too; remove it from one of them";
                     scope.conflict("name", &alias.name, Reason::DuplicateName, why);
                 }
             }
@@ -141,7 +147,14 @@ fn accept_peers(input: &AcceptInput<'_>, content: &mut Content, passwords: &mut 
     let active = |name: &str| input.present.bgp_peers.iter().find(|peer| peer.name == name && peer.origin == origin);
     let profiles = names(content.bfd_profiles.iter().map(|profile| &profile.name));
     let (mut results, mut sessions) = (Vec::new(), peer::Sessions::default());
-    for written in by_precedence(&input.direct.bgp_peers, |name| active(name).is_some()) {
+    let standing = |written: &Direct<BGPPeerSpec>| {
+        let mut none = peer::Sessions::default();
+        let alone =
+            peer::Known { profiles: &profiles, secrets: &input.direct.secrets, peers: &[], sessions: none.follow(&[]) };
+        let parsed = || validate("BGPPeer", written, |scope| peer::parse(&written.spec, &alone, scope).0).1;
+        Standing::of(active(&written.name).map(|active| active.spec == parsed()))
+    };
+    for written in by_precedence(&input.direct.bgp_peers, standing) {
         let (name, sessions) = (&written.name, sessions.follow(&content.bgp_peers));
         let known =
             peer::Known { profiles: &profiles, secrets: &input.direct.secrets, peers: &content.bgp_peers, sessions };
@@ -181,7 +194,13 @@ fn accept_advertisements(input: &AcceptInput<'_>, content: &mut Content) -> Vec<
     };
     let peers = names(content.bgp_peers.iter().map(|peer| &peer.name));
     let mut results = Vec::new();
-    for written in by_precedence(&input.direct.bgp_advertisements, |name| active(name).is_some()) {
+    let standing = |written: &Direct<BGPAdvertisementSpec>| {
+        let alone = advertisement::Known { pools: &pools, aliases: &content.communities, peers: &peers, others: &[] };
+        let parsed =
+            || validate("BGPAdvertisement", written, |scope| advertisement::parse(&written.spec, &alone, scope)).1;
+        Standing::of(active(&written.name).map(|active| written.defect.is_none() && active.spec == parsed()))
+    };
+    for written in by_precedence(&input.direct.bgp_advertisements, standing) {
         let (name, others) = (&written.name, &content.bgp_advertisements);
         pools.follow(others);
         let known = advertisement::Known { pools: &pools, aliases: &content.communities, peers: &peers, others };
@@ -227,13 +246,6 @@ fn check_name<T>(name: &str, accepted: &[Accepted<T>], scope: &mut Scope<'_, '_>
             "the stack has an entry of this name; rename or remove one of them",
         );
     }
-}
-
-/// Of two objects that conflict, the active one wins, and otherwise the older one.
-fn by_precedence<T>(objects: &[Direct<T>], is_active: impl Fn(&str) -> bool) -> Vec<&Direct<T>> {
-    let mut ordered: Vec<_> = objects.iter().collect();
-    ordered.sort_by_cached_key(|&object| (!is_active(&object.name), object.created, &object.name));
-    ordered
 }
 
 fn names<'a>(names: impl Iterator<Item = &'a String>) -> BTreeSet<&'a str> {

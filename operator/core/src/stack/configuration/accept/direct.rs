@@ -1,11 +1,11 @@
 //! Validates the direct pools and layer-2 advertisements, each on its own.
 //!
-//! If two pools overlap, the stack's wins, then the active one, then the older one, then the first by name. A pool with
-//! an invalid edit stays active in its last valid version. A reference to a missing pool is reported, and takes effect
-//! when the pool appears.
+//! If two pools overlap, [`precedence`](super::precedence) decides. A pool with an invalid edit stays active in its last
+//! valid version. A reference to a missing pool is reported, and takes effect when the pool appears.
 
 use super::advertisements::covering;
 use super::pools::{self, Claim, Claimed};
+use super::precedence::{Standing, by_precedence};
 use super::{AcceptInput, DirectResult, pool};
 use crate::address::input::notation::{self, canonical};
 use crate::stack::error::{ErrorCollector, Scope, ValidationError};
@@ -45,49 +45,79 @@ fn accept_pools(input: &AcceptInput<'_>, content: &mut Content) -> Vec<DirectRes
     if input.direct.pools.is_empty() {
         return Vec::new();
     }
-    let (mut claims, mut accepted) = (Claimed::default(), Vec::new());
-    claims.add(content.pools.iter().flat_map(|pool| pools::claims(&pool.name, &pool.spec)));
+
+    // A pool whose edit fails keeps its former ranges, which another edit may have taken. Each such round is repeated.
+    let mut failed_edits = BTreeMap::new();
+    loop {
+        let known = failed_edits.len();
+        let (mut accepted, results) = try_pools(input, content, &mut failed_edits);
+        if failed_edits.len() == known {
+            content.pools.append(&mut accepted);
+            return results;
+        }
+    }
+}
+
+/// Accepts the pools in the order of their precedence, and adds the edits that fail to `failed_edits`.
+fn try_pools<'a>(
+    input: &AcceptInput<'a>,
+    content: &Content,
+    failed_edits: &mut BTreeMap<&'a str, ValidationError>,
+) -> (Vec<AcceptedPool>, Vec<DirectResult>) {
     let present = input.present.pools.iter().filter(|pool| pool.origin == Origin::Direct);
     let present = BTreeMap::from_iter(present.map(|pool| (&pool.name, pool)));
-    let active = |wanted: &Direct<IPAddressPoolSpec>| present.get(&wanted.name).copied();
-    let mut order: Vec<_> = input.direct.pools.iter().collect();
-    order.sort_by_key(|p| (active(p).is_none(), p.created, &p.name));
-    let mut results = Vec::new();
+    let standing = |wanted: &Direct<IPAddressPoolSpec>| {
+        let keeps_ranges = |active: &&AcceptedPool| {
+            failed_edits.contains_key(&*wanted.name)
+                || canonical(&active.spec).addresses == canonical(&wanted.spec).addresses
+        };
+        Standing::of(present.get(&wanted.name).map(keeps_ranges))
+    };
+    let order = by_precedence(&input.direct.pools, standing);
+
+    let (mut claims, mut accepted, mut results) = (Claimed::default(), Vec::new(), Vec::new());
+    claims.add(content.pools.iter().flat_map(|pool| pools::claims(&pool.name, &pool.spec)));
     for wanted in order {
-        let object = format!("IPAddressPool {}", wanted.name);
+        let (name, active) = (&wanted.name, present.get(&wanted.name).copied());
+        let object = format!("IPAddressPool {name}");
         let mut errors = ErrorCollector::of(&object);
-        errors.found.extend(wanted.defect.clone());
-        let mut spec = &wanted.spec;
-        let mut below_start = notation::below_start(spec);
-        let mut own = validate(&wanted.name, spec, &claims, &mut errors);
-        // After an invalid edit, the last valid version stays active.
-        if let Some(former) = active(wanted).filter(|_| !errors.found.is_empty()) {
-            spec = &former.spec;
-            below_start.clone_from(&former.below_start);
-            let mut again = ErrorCollector::of(&object);
-            own = validate(&wanted.name, spec, &claims, &mut again);
-            // An earlier release may have had fewer rules, so only an overlap with another pool rejects it.
-            if again.found.iter().any(|error| error.scope == Scope::BetweenObjects) {
-                own.clear();
-            }
-        } else if !errors.found.is_empty() {
-            own.clear();
-        }
-        if !own.is_empty() {
-            claims.add(own);
+        let mut accept = |spec, below_start| {
+            let (name, labels, spec) = (name.clone(), wanted.labels.clone(), canonical(spec));
             accepted.push(AcceptedPool {
-                name: wanted.name.clone(),
+                name,
                 origin: Origin::Direct,
-                labels: wanted.labels.clone(),
-                spec: canonical(spec),
+                labels,
+                spec,
                 below_start,
                 ..AcceptedPool::default()
             });
+        };
+
+        if let Some((former, error)) = active.zip(failed_edits.get(&**name)) {
+            let own = validate(name, &former.spec, &claims, &mut errors);
+            // An earlier release may have had fewer rules, so only an overlap with another pool rejects the former version.
+            if !own.is_empty() && errors.found.iter().all(|error| error.scope != Scope::BetweenObjects) {
+                claims.add(own);
+                accept(&former.spec, former.below_start.clone());
+            }
+            results.push(result("IPAddressPool", name, Some(error.clone())));
+            continue;
         }
-        results.push(result("IPAddressPool", &wanted.name, errors.found.into_iter().next()));
+
+        errors.found.extend(wanted.defect.clone());
+        let own = validate(name, &wanted.spec, &claims, &mut errors);
+        let error = errors.found.into_iter().next();
+        match &error {
+            None => {
+                claims.add(own);
+                accept(&wanted.spec, notation::below_start(&wanted.spec));
+            }
+            Some(error) if active.is_some() => _ = failed_edits.insert(name, error.clone()),
+            Some(_) => {}
+        }
+        results.push(result("IPAddressPool", name, error));
     }
-    content.pools.append(&mut accepted);
-    results
+    (accepted, results)
 }
 
 /// Validates a pool, including overlaps with `others`, and returns its ranges.

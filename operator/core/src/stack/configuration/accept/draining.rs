@@ -62,10 +62,7 @@ pub(super) fn keep_node_addresses(held: &BTreeSet<IpAddr>, content: &mut Content
 fn keep_announcing(input: &AcceptInput<'_>, content: &mut Content) {
     let present = input.present;
     let was_announced = |name: &str| {
-        let why = why_kept(name);
-        pool(present, name).is_some_and(|former| former.origin == Origin::Stack)
-            || present.l2_advertisements.iter().any(|adv| adv.implicit.as_ref() == Some(&why))
-            || present.bgp_advertisements.iter().any(|adv| adv.implicit.as_ref() == Some(&why))
+        pool(present, name).is_some_and(|former| former.origin == Origin::Stack) || has_copies(present, name)
     };
     let taken = content.pools.iter().filter(|pool| {
         pool.origin == Origin::Direct
@@ -77,6 +74,12 @@ fn keep_announcing(input: &AcceptInput<'_>, content: &mut Content) {
     for name in taken.map(|pool| pool.name.clone()).collect::<Vec<_>>() {
         carry_advertisements(present, &name, content);
     }
+}
+
+fn has_copies(present: &Content, pool: &str) -> bool {
+    let why = Some(why_kept(pool));
+    present.l2_advertisements.iter().any(|adv| adv.implicit == why)
+        || present.bgp_advertisements.iter().any(|adv| adv.implicit == why)
 }
 
 /// Whether Services hold any address that `present` offers and `wanted` does not.
@@ -109,7 +112,10 @@ fn add(present: &Content, name: &str, left: Vec<String>, content: &mut Content) 
     if silenced || is_covered(content, name) {
         return;
     }
+    // A copy would announce the whole pool. While that offers addresses, the removal of its advertisements is meant.
+    let is_offering = pool(content, name).is_some_and(|pool| !pool.spec.addresses.is_empty());
     match former {
+        Some(_) if is_offering && !has_copies(present, name) => {}
         Some(_) => carry_advertisements(present, name, content),
         // Its advertisements were lost with the pool, so it gets an implicit one.
         None => announce_implicitly(content, &copy_name(&implicit_name(name), name), name, |_| why_kept(name)),
@@ -133,7 +139,7 @@ fn carry_advertisements(present: &Content, name: &str, content: &mut Content) {
     }
 }
 
-/// Stored format: [`keep_announcing`] recognizes the advertisements of earlier reconciliations and releases by this text.
+/// Stored format: [`has_copies`] recognizes the advertisements of earlier reconciliations and releases by this text.
 fn why_kept(pool: &str) -> String {
     format!("kept while Services hold addresses of pool {pool}")
 }

@@ -100,6 +100,27 @@ fn l2<'a>(content: &'a Content, name: &str) -> &'a AcceptedL2Advertisement {
 }
 
 #[test]
+fn edit_that_overlaps_another_pool_is_the_invalid_one_and_both_keep_their_ranges() {
+    let pools = |old: &str, young: &str| {
+        World::stack(json!({})).direct_pool("old", &[old], 1).direct_pool("young", &[young], 2)
+    };
+    let present = pools("192.0.2.0/28", "192.0.2.16/28").accept().content;
+    for (old, young, invalid) in [
+        ("192.0.2.0/27", "192.0.2.16/28", &["old"][..]),
+        ("192.0.2.0/28", "192.0.2.0/27", &["young"]),
+        // The older pool may take only the range that the other one really gives up.
+        ("192.0.2.0/27", "192.0.2.32/42", &["old", "young"]),
+    ] {
+        let accepted = World { present: present.clone(), ..pools(old, young) }.accept();
+        let failed = accepted.direct.iter().filter(|result| result.error.is_some()).map(|result| result.name.as_str());
+        assert_eq!((Vec::from_iter(failed), &accepted.content), (invalid.to_vec(), &present));
+    }
+
+    let swapped = World { present, ..pools("192.0.2.16/28", "192.0.2.0/28") }.accept();
+    assert!(swapped.direct.iter().all(|result| result.error.is_none()), "{:?}", swapped.direct);
+}
+
+#[test]
 fn a_pool_that_no_advertisement_selects_gets_an_implicit_one() {
     let accepted = World::stack(one_pool()).accept();
     assert!(accepted.errors.is_empty());

@@ -28,12 +28,13 @@ impl Cluster {
         let Some(active) = self.state().configuration else { return self.simulation.apply(commit) };
         let interfaces = json!([{"name": "eth0", "mac": "", "carrier": true, "subnets": ["192.0.2.0/24"]}]);
         let labels = [("rack".into(), "a".into())].into();
-        let nodes = [Node { labels, interfaces: serde_json::from_value(interfaces).unwrap(), ..Node::default() }];
+        let nodes = vec![Node { labels, interfaces: serde_json::from_value(interfaces).unwrap(), ..Node::default() }];
+        let situation = guard::Situation { nodes, ..guard::Situation::default() };
         let (stack, holdings) = (commit.stack.as_ref(), self.simulation.holdings());
         let presence = stack.map_or(StackPresence::Grace, StackPresence::Here);
         let mut evaluation =
             evaluate(&commit.manifests[..], Settings::default(), presence, Some(&active), Some(&holdings));
-        guard::apply(&mut evaluation, stack, &active.content, &self.history, (&holdings, &nodes));
+        guard::apply(&mut evaluation, stack, &active.content, &self.history, (&holdings, &situation));
         if !evaluation.errors.is_empty() {
             return Decision { evaluation, ..self.state() };
         }
@@ -447,13 +448,37 @@ fn approval_does_not_cover_what_was_added_after_the_plan() {
 #[test]
 fn draining_pool_that_returns_without_its_advertisement_is_held() {
     let peers = json!([peer("tor", "192.0.2.254")]);
-    let returned = guarded(&json!({"requireApproval": false, "bgpPeers": peers}));
+    let other = pool("other", "198.51.100.0/28");
+    let pools = json!([pool("main", "192.0.2.1-192.0.2.8"), other]);
+    let returned = guarded(&json!({"requireApproval": false, "bgpPeers": peers, "pools": pools}));
     let mut routed = returned.clone();
     routed["bgpAdvertisements"] = json!([{"name": "routed"}]);
     let mut cluster = running(&routed, &["a"]);
-    assert_eq!(cluster.apply(commit(&json!({"bgpPeers": peers}))).evaluation.errors, []);
+    assert_eq!(cluster.apply(commit(&json!({"bgpPeers": peers, "pools": [other]}))).evaluation.errors, []);
     let errors = cluster.apply(commit(&returned)).evaluation.errors;
     assert!(errors[0].why.contains("hidden address 192.0.2.1 of web/a through layer 2"), "{errors:?}");
+}
+
+#[test]
+fn labels_of_a_pool_change_no_id_and_the_id_of_0_9_0_still_approves() {
+    let plain = [json!({}), shrunk()].map(|it| running(&guarded(&it), &[]).state().configuration.unwrap().content);
+    let [old, new] = plain.clone().map(|mut content| {
+        content.pools[0].labels.insert("kustomize.toolkit.fluxcd.io/name".to_owned(), "config".to_owned());
+        content
+    });
+    assert_eq!(super::id(&old, &new), super::id(&plain[0], &plain[1]));
+
+    let covered = [&old, &new].map(|content| Content { speaker_placement: None, ..content.clone() });
+    let of_0_9_0 = format!("change-{}", &digest_of(&json!(covered))[..ID_DIGITS]);
+    assert_ne!(of_0_9_0, super::id(&old, &new));
+    assert!(accepted_ids(&old, &new).contains(&of_0_9_0));
+}
+
+#[test]
+fn each_rotation_of_a_password_has_its_own_id() {
+    let content = running(&guarded(&json!({})), &[]).state().configuration.unwrap().content;
+    let [first, second, third] = [0, 1, 2].map(|password_revision| Content { password_revision, ..content.clone() });
+    assert!(!accepted_ids(&second, &third).contains(&super::id(&first, &second)));
 }
 
 fn is_held(old: &Value, new: &Value, services: &[&str]) -> bool {
@@ -466,11 +491,12 @@ fn is_held(old: &Value, new: &Value, services: &[&str]) -> bool {
 fn repair_needs_no_approval_and_its_reverse_does() {
     let rack = |name: &str| json!([{"matchLabels": {"rack": name}}]);
     let layer2 = |field: &str, value: Value| json!({"l2Advertisements": [{"name": "lan", field: value}]});
+    let without_rack = json!({"matchExpressions": [{"key": "rack", "operator": "DoesNotExist"}]});
     for (broken, repaired) in [
         (layer2("interfaces", json!(["eht0"])), layer2("interfaces", json!(["eth0"]))),
         (layer2("interfaces", json!(["eht0"])), json!({})),
         (layer2("nodeSelectors", rack("aa")), layer2("nodeSelectors", rack("a"))),
-        (layer2("serviceSelectors", rack("a")), layer2("serviceSelectors", json!([]))),
+        (layer2("serviceSelectors", rack("a")), layer2("serviceSelectors", json!([rack("a")[0], without_rack]))),
         (with_peer(&json!({"nodeSelectors": rack("aa")})), with_peer(&json!({"nodeSelectors": rack("a")}))),
     ] {
         for services in [&[][..], &["a"]] {

@@ -1,14 +1,15 @@
 //! Works out what a change of the configuration does to the addresses of a cluster.
 
-use super::Surroundings;
+use super::held::{self, Stakes};
+use super::{HeldChange, Surroundings};
 use crate::address::input::request::serves_class;
 use crate::address::registry::audience::Audiences;
 use crate::address::{Holdings, ServiceKey, offered_ranges};
 use crate::reach::compare::is_accepted_by_router;
-use crate::reach::{Comparison, Holders, Node, NodeState, Reach, SpeakerNodes, Way};
+use crate::reach::{Comparison, Holders, PathReports, Reach, SpeakerNodes, Stake, Way};
 use crate::stack::configuration::approval::losses::{Loss, drops_rules_of_api_server, of_api_server};
 use crate::text::listed;
-use crds::configuration::Content;
+use crds::configuration::{ApiServerSettings, Content};
 use resolved::Labels;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,16 @@ pub(super) struct Change<'a> {
     old: Reach<'a>,
     new: Reach<'a>,
     cluster: Surroundings<'a>,
+    /// Set if the guard has already held this change.
+    earlier: Option<&'a HeldChange>,
+}
+
+/// What a change does to addresses in use.
+#[derive(Default)]
+pub(super) struct Outcomes {
+    /// They follow the subject "it".
+    pub(super) phrases: Vec<String>,
+    pub(super) stakes: Stakes,
 }
 
 /// The addresses and places that each cause affects.
@@ -47,24 +58,75 @@ impl<'a> Findings<'a> {
 }
 
 impl<'a> Change<'a> {
-    pub(super) fn new(active: &'a Content, wanted: &'a Content, cluster: Surroundings<'a>) -> Self {
-        Self { active, wanted, old: Reach::new(active), new: Reach::new(wanted), cluster }
+    pub(super) fn new(
+        active: &'a Content,
+        wanted: &'a Content,
+        cluster: Surroundings<'a>,
+        earlier: Option<&'a HeldChange>,
+    ) -> Self {
+        Self { active, wanted, old: Reach::new(active), new: Reach::new(wanted), cluster, earlier }
     }
 
-    /// What the change does to addresses in use, as phrases that follow the subject "it".
-    pub(super) fn outcomes(&self) -> Vec<String> {
-        // A node that is down will return, so its addresses count. Until then it cannot take those of other nodes.
-        let mut phrases = self.compare(|_| true, |comparison| self.losses(comparison, ""));
-        let mut nodes = self.cluster.nodes.into_iter().flatten().flatten();
-        if phrases.is_empty() && nodes.any(|node| node.state == NodeState::Down) {
-            let is_up = |node: &Node| node.state != NodeState::Down;
-            phrases = self.compare(is_up, |comparison| self.losses(comparison, " while some nodes are down"));
-        }
+    pub(super) fn outcomes(&self) -> Outcomes {
+        let Surroundings { holdings, situation, nodes } = self.cluster;
+        let reports =
+            PathReports::new(holdings, &situation.local_endpoints, &situation.unasked, &situation.new_passwords);
+        let old = SpeakerNodes::new(&self.old, nodes.map(|[before, _]| before));
+        let new = SpeakerNodes::new(&self.new, nodes.map(|[_, after]| after));
+        let comparison = Comparison::new(&old, &new).of_working_paths(&reports);
 
-        phrases.extend(self.compare(|_| true, |comparison| self.exposures(comparison)));
+        let mut found = Stakes::default();
+        let mut phrases = self.losses(&comparison, &mut found.withdrawals);
+        phrases.extend(self.exposures(&comparison, &mut found.exposures));
         phrases.extend(self.separations());
         phrases.extend(self.api_server_losses().iter().map(ToString::to_string));
-        phrases
+        if self.has_users() && removes_last_pool(self.active, self.wanted) {
+            phrases.push("would remove the last pool, so that no new Service gets an address".to_owned());
+        }
+
+        let earlier = self.earlier.map(|held| held.stakes.clone()).unwrap_or_default();
+        let withdrawals = self.open_stakes(&comparison, earlier.withdrawals, &found.withdrawals);
+        let exposures = self.open_stakes(&comparison, earlier.exposures, &found.exposures);
+        if phrases.is_empty() {
+            let cause = "that path is down now, but it worked when the change arrived";
+            phrases.extend(self.findings(&withdrawals, cause).phrases(withdrawal));
+            phrases
+                .extend(self.findings(&exposures, "it was kept from there when the change arrived").phrases(exposure));
+        }
+        let stakes = Stakes {
+            withdrawals: held::merge(withdrawals, found.withdrawals),
+            exposures: held::merge(exposures, found.exposures),
+        };
+        Outcomes { phrases, stakes }
+    }
+
+    /// The `earlier` stakes that the comparison has `found` again, or that it cannot judge because their paths are down.
+    fn open_stakes(
+        &self,
+        comparison: &Comparison<'_>,
+        mut earlier: BTreeSet<Stake>,
+        found: &BTreeSet<Stake>,
+    ) -> BTreeSet<Stake> {
+        earlier.retain(|stake| {
+            let Some(services) = self.cluster.holdings.by_address.get(&stake.address) else { return false };
+            let [former, holders] = self.holders(stake.address, services);
+            found.contains(stake) || !comparison.is_served(stake, [&former, &holders])
+        });
+        earlier
+    }
+
+    fn findings(&self, stakes: &BTreeSet<Stake>, cause: &str) -> Findings<'a> {
+        let mut findings = Findings::default();
+        for Stake { address, place, .. } in stakes {
+            let services = self.cluster.holdings.by_address.get(address).map_or(&[][..], Vec::as_slice);
+            findings.add(cause.to_owned(), (*address, services), place.clone());
+        }
+        findings
+    }
+
+    /// Whether any Service has an address, other than the API server's.
+    fn has_users(&self) -> bool {
+        self.cluster.holdings.by_address.keys().any(|address| !self.old.is_of_api_server(*address))
     }
 
     /// Whether these losses remove only what gives no address a path, even with every node and session up. An address
@@ -84,19 +146,16 @@ impl<'a> Change<'a> {
             addresses.push((address, self.holders(address, services)));
         }
 
-        self.compare(
-            |_| true,
-            |comparison| {
-                let mut used = BTreeSet::new();
-                for (address, [former, holders]) in &addresses {
-                    if !comparison.keeps_paths(*address, [former, holders]) {
-                        return false;
-                    }
-                    used.extend(comparison.old.announcement(*address, former).ways.iter().copied());
+        self.compare(|comparison| {
+            let mut used = BTreeSet::new();
+            for (address, [former, holders]) in &addresses {
+                if !comparison.keeps_paths(*address, [former, holders]) {
+                    return false;
                 }
-                losses.iter().all(|loss| self.takes_only_paths(loss, &used))
-            },
-        )
+                used.extend(comparison.old.announcement(*address, former).ways.iter().copied());
+            }
+            losses.iter().all(|loss| self.takes_only_paths(loss, &used))
+        })
     }
 
     /// Whether a loss is harmless if every path remains. `used` are the ways by which any address is announced.
@@ -118,41 +177,42 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// Compares the two configurations on the nodes for which `counts` holds.
-    fn compare<T>(&self, counts: impl Fn(&Node) -> bool, evaluate: impl FnOnce(&Comparison<'_>) -> T) -> T {
-        let counted = |nodes: &[&'a Node]| Vec::from_iter(nodes.iter().copied().filter(|node| counts(node)));
-        let [before, after] = [0, 1].map(|side| self.cluster.nodes.map(|nodes| counted(nodes[side])));
-        let old = SpeakerNodes::new(&self.old, before.as_deref());
-        let new = SpeakerNodes::new(&self.new, after.as_deref());
+    /// Compares the two configurations as if every path worked.
+    fn compare<T>(&self, evaluate: impl FnOnce(&Comparison<'_>) -> T) -> T {
+        let old = SpeakerNodes::new(&self.old, self.cluster.nodes.map(|[before, _]| before));
+        let new = SpeakerNodes::new(&self.new, self.cluster.nodes.map(|[_, after]| after));
         evaluate(&Comparison::new(&old, &new))
     }
 
     /// The subnets and routers that addresses lose, or lose if a router refuses new settings. Each counts on its own,
-    /// because each may have its own clients.
-    fn losses(&self, comparison: &Comparison<'_>, when: &str) -> Vec<String> {
+    /// because each may have its own clients. Those that are known to work become `stakes`.
+    fn losses(&self, comparison: &Comparison<'_>, stakes: &mut BTreeSet<Stake>) -> Vec<String> {
         let (mut withdrawn, mut at_risk) = (Findings::default(), Findings::default());
         for (address, services) in self.guarded_addresses() {
             let [former, holders] = self.holders(address, services);
+            let mut add_stake =
+                |stake| stakes.extend(comparison.is_served(&stake, [&former, &holders]).then_some(stake));
             for loss in &*comparison.losses(address, [&former, &holders]) {
-                // A node that is being replaced may take its own subnet or router with it, but not the last one.
-                let replaces_node = loss.retires_nodes && !self.cluster.is_held && !loss.remaining.is_empty();
+                // A drained node may take its own subnet or router with it, but not the last one. A drain ends no hold.
+                let replaces_node = loss.retires_nodes && self.earlier.is_none() && !loss.remaining.is_empty();
                 if loss.is_repair || replaces_node {
                     continue;
                 }
                 let cause = comparison.cause(address, [&former, &holders], loss);
                 withdrawn.add(cause, (address, services), loss.place.clone());
+                add_stake(loss.stake(address));
             }
 
             for (router, peer) in comparison.unstaged_routers(address, [&former, &holders]) {
                 let cause =
                     format!("the router may refuse the new settings of peer {peer}, and no node keeps the old ones");
-                at_risk.add(cause, (address, services), router);
+                at_risk.add(cause, (address, services), router.clone());
+                add_stake(Stake { address, place: router, node: None });
             }
         }
 
-        let mut phrases =
-            withdrawn.phrases(|addresses, places| format!("would withdraw {addresses} from {places}{when}"));
-        phrases.extend(at_risk.phrases(|addresses, places| format!("could withdraw {addresses} from {places}{when}")));
+        let mut phrases = withdrawn.phrases(withdrawal);
+        phrases.extend(at_risk.phrases(|addresses, places| format!("could withdraw {addresses} from {places}")));
         phrases
     }
 
@@ -164,22 +224,21 @@ impl<'a> Change<'a> {
         losses
     }
 
-    /// The hidden addresses that an implicit advertisement would announce.
-    fn exposures(&self, comparison: &Comparison<'_>) -> Vec<String> {
+    /// The hidden addresses that an omission would announce.
+    fn exposures(&self, comparison: &Comparison<'_>, stakes: &mut BTreeSet<Stake>) -> Vec<String> {
         let mut exposed = Findings::default();
         for (address, services) in self.guarded_addresses() {
             let [former, holders] = self.holders(address, services);
-            for way in comparison.exposures(address, [&former, &holders]) {
-                let pool = self.new.pool(address).map_or("", |pool| &pool.name);
-                let cause = format!("no advertisement announces pool {pool}, so it gets an implicit one");
-                exposed.add(cause, (address, services), way.to_string());
+            for found in comparison.exposures(address, [&former, &holders]) {
+                exposed.add(found.cause, (address, services), found.way.to_string());
+                stakes.insert(found.stake);
             }
             if let Some(pool) = comparison.exposing_pool(address, &former) {
                 let cause = "spec.onRemoval is Renumber, and that pool has an implicit advertisement".to_owned();
                 exposed.add(cause, (address, services), format!("a new address of pool {pool}"));
             }
         }
-        exposed.phrases(|addresses, ways| format!("would announce the hidden address {addresses} through {ways}"))
+        exposed.phrases(exposure)
     }
 
     /// The shared addresses whose holders get different audiences, so that the allocator takes the address from some.
@@ -224,4 +283,20 @@ impl<'a> Change<'a> {
             served.map(|key| (key, labels.get(key).cloned().unwrap_or_default())).collect()
         })
     }
+}
+
+/// Whether `wanted` offers nothing to Services, and `active` does. A `helm upgrade` without the values file has that effect.
+pub(super) fn removes_last_pool(active: &Content, wanted: &Content) -> bool {
+    let has_pool = |content: &Content| {
+        content.pools.iter().any(|pool| pool.name != ApiServerSettings::POOL && !pool.spec.addresses.is_empty())
+    };
+    has_pool(active) && !has_pool(wanted)
+}
+
+fn withdrawal(addresses: &str, places: &str) -> String {
+    format!("would withdraw {addresses} from {places}")
+}
+
+fn exposure(addresses: &str, ways: &str) -> String {
+    format!("would announce the hidden address {addresses} through {ways}")
 }

@@ -1,16 +1,20 @@
 use super::*;
-use crate::address::{ServiceKey, Unannounced};
-use crate::cluster::Taint;
+use crate::address::ServiceKey;
+use crate::cluster::{Progress, Taint};
 use crate::reach::NodeState;
 use crate::stack::configuration::{Settings, StackPresence, active, evaluate};
-use crds::announcement::Severity;
 use serde_json::{Value, json};
+use std::cell::RefCell;
+
+mod rules;
 
 /// A node with the label `rack=left` and the interface `eth0`, and a Service that holds 192.0.2.1.
 struct Cluster {
     nodes: Vec<Node>,
     holdings: Holdings,
-    status: Value,
+    /// The reports other than the nodes.
+    situation: Situation,
+    last_held: RefCell<Option<HeldChange>>,
 }
 
 impl Cluster {
@@ -24,8 +28,24 @@ impl Cluster {
         Self {
             nodes: vec![Node { name: "a".into(), labels, interfaces, ..Node::default() }],
             holdings,
-            status: json!({}),
+            situation: Situation::default(),
+            last_held: RefCell::default(),
         }
+    }
+
+    /// Stores the last hold, as the operator does.
+    fn store_hold(&mut self) {
+        self.situation.held = self.last_held.take();
+    }
+
+    /// Makes the Service `Local`, with pods on these nodes.
+    fn set_pods(&mut self, nodes: &[&str]) {
+        let nodes = nodes.iter().map(|node| (*node).to_owned()).collect();
+        self.situation.local_endpoints = vec![LocalEndpoints { addresses: "192.0.2.1".to_owned(), nodes }];
+    }
+
+    fn set_sessions(&mut self, peer: &str, progress: Progress) {
+        self.nodes.iter_mut().for_each(|node| _ = node.sessions.insert(peer.to_owned(), progress));
     }
 
     /// Adds a second node, with the label `rack=right`.
@@ -55,7 +75,7 @@ impl Cluster {
         let [old, new] = [old, new].map(|fields| {
             let mut spec = json!({"pools": [{"name": "main", "addresses": ["192.0.2.0/28"]}]});
             spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
-            Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec, "status": self.status}))
+            Stack::read(&json!({"metadata": {"name": "lb"}, "spec": spec}))
         });
         let objects: &[Value] = &[];
         let evaluate = |stack, active| {
@@ -64,7 +84,9 @@ impl Cluster {
         let active = active::next(None, 0, evaluate(&old, None).content.unwrap());
         let mut evaluation = evaluate(&new, Some(&active));
         assert_eq!(evaluation.errors, []);
-        apply(&mut evaluation, Some(&new), &active.content, &History::default(), (&self.holdings, &self.nodes));
+        let situation = Situation { nodes: self.nodes.clone(), ..self.situation.clone() };
+        apply(&mut evaluation, Some(&new), &active.content, &History::default(), (&self.holdings, &situation));
+        self.last_held.replace(evaluation.hold.take().map(|hold| hold.record));
         let error = evaluation.errors.pop()?;
         assert_eq!((evaluation.content.as_ref(), evaluation.spec), (Some(&active.content), None));
         Some(error.to_string())
@@ -229,9 +251,7 @@ fn hidden_service_is_not_announced_through_an_implicit_advertisement() {
     ] {
         Cluster::new().assert_holds(old, new, &[&format!("hidden address 192.0.2.1 of shop/web through {ways}:")]);
     }
-    for (old, new) in [(&hidden, &json!({"l2Advertisements": [{"name": "lan"}]})), (&json!({}), &routed)] {
-        assert_eq!(Cluster::new().holds(old, new), None, "{new}");
-    }
+    assert_eq!(Cluster::new().holds(&json!({}), &routed), None);
 }
 
 #[test]
@@ -243,11 +263,12 @@ fn edit_that_the_router_may_refuse_is_held_back_unless_a_node_keeps_its_session(
     one_node.assert_holds(&old, &new, &words);
     two_nodes.assert_holds(&old, &with(&new, "rollout", json!("Immediate")), &words);
     assert_eq!(two_nodes.holds(&old, &new), None);
-    for fields in [json!({"holdTime": "30s"}), json!({"peerAddress": "192.0.2.253"})] {
-        assert_eq!(one_node.holds(&old, &edited(&old, "bgpPeers", &fields)), None, "{fields}");
-    }
+    assert_eq!(one_node.holds(&old, &edited(&old, "bgpPeers", &json!({"holdTime": "30s"}))), None);
+    let renumbered = edited(&old, "bgpPeers", &json!({"peerAddress": "192.0.2.253"}));
+    one_node.assert_holds(&old, &renumbered, &words);
+    assert_eq!(two_nodes.holds(&old, &renumbered), None);
 
-    one_node.nodes[0].unproved_peers.insert("tor".to_owned());
+    one_node.set_sessions("tor", Progress::Failing);
     assert_eq!(one_node.holds(&old, &new), None, "the session is down, so the edit may be its fix");
 }
 
@@ -269,15 +290,12 @@ fn address_that_the_old_configuration_cannot_announce_starts_no_hold() {
 }
 
 #[test]
-fn address_without_pods_or_sessions_is_guarded() {
-    for (reason, old, list) in [
-        ("NoEndpoints", layer2("interfaces", json!([])), "l2Advertisements"),
-        ("NoSession", advertisement_per_router(), "bgpAdvertisements"),
-    ] {
+fn address_without_pods_is_guarded() {
+    for (old, list) in
+        [(layer2("interfaces", json!([])), "l2Advertisements"), (advertisement_per_router(), "bgpAdvertisements")]
+    {
         let (mut cluster, mut new) = (Cluster::new(), old.clone());
-        let (service, address) = (ServiceKey::new("shop", "web"), [192, 0, 2, 1].into());
-        let (reason, severity) = (reason.to_owned(), Severity::of(reason));
-        cluster.holdings.unannounced.push(Unannounced { service, address, reason, severity, is_new: false });
+        cluster.set_pods(&[]);
         new[list].as_array_mut().unwrap().iter_mut().for_each(|it| it["serviceSelectors"] = mistyped_tier());
         cluster.assert_holds(&old, &new, &["tier=pubilc"]);
     }
@@ -326,7 +344,11 @@ fn router_keeps_its_last_node_unless_that_node_is_being_replaced() {
 #[test]
 fn router_is_renumbered_while_a_node_is_off() {
     let peers = |router| json!({"bgpPeers": [peer("a", router, "left"), peer("b", router, "right")]});
-    assert_eq!(Cluster::new().with_right(NodeState::Down).holds(&peers("192.0.2.254"), &peers("192.0.2.253")), None);
+    let (mut cluster, old, new) =
+        (Cluster::new().with_right(NodeState::Down), peers("192.0.2.254"), peers("192.0.2.253"));
+    cluster.assert_holds(&old, &new, &["could withdraw"]);
+    cluster.set_sessions("a", Progress::Failing);
+    assert_eq!(cluster.holds(&old, &new), None, "the router has got its new address first");
 }
 
 #[test]
@@ -344,7 +366,7 @@ fn interface_is_renamed_node_by_node() {
 fn move_to_a_node_that_is_down_is_held_back() {
     let new = layer2("nodeSelectors", rack("right"));
     let message = Cluster::new().with_right(NodeState::Down).holds(&json!({}), &new).unwrap();
-    assert!(message.contains("while some nodes are down"), "{message}");
+    assert!(message.contains("only node b would announce it, and no speaker is up there"), "{message}");
     assert_eq!(Cluster::new().with_right(NodeState::Leaving).holds(&json!({}), &new), None);
 }
 
@@ -476,9 +498,11 @@ fn one_router_of_two_is_renumbered_under_the_name_of_its_peer() {
     let mut beside = edited(&old, "bgpAdvertisements", &json!({"peers": ["c"]}));
     let renamed = edited(&beside, "bgpPeers", &peer("c", "192.0.2.252", "left"));
     beside["bgpPeers"].as_array_mut().unwrap().push(peer("c", "192.0.2.252", "left"));
-    assert_eq!(Cluster::new().holds(&old, &in_place), None);
+    let mut two_nodes = Cluster::new().with_right(NodeState::Serving);
+    two_nodes.nodes[1].labels = two_nodes.nodes[0].labels.clone();
+    assert_eq!(two_nodes.holds(&old, &in_place), None);
     for new in [renamed, beside] {
-        Cluster::new().assert_holds(&old, &new, &["from router 192.0.2.253:"]);
+        two_nodes.assert_holds(&old, &new, &["from router 192.0.2.253:"]);
     }
 }
 
@@ -494,21 +518,24 @@ fn node_with_its_own_peer_is_replaced_before_the_next_one_joins() {
 }
 
 #[test]
-fn subnet_of_a_node_that_is_down_counts_until_the_node_is_replaced() {
+fn subnet_of_one_node_is_guarded_while_that_node_serves_it() {
     let mut cluster = segments();
     cluster.nodes[0].interfaces.as_mut().unwrap().truncate(1);
-    cluster.nodes[1].state = NodeState::Down;
     let [old, typo] = ["eth1", "eht1"].map(|it| layer2("interfaces", json!(["eth0", it])));
-    cluster.assert_holds(&old, &typo, &["from subnet 198.51.100.0/24:"]);
     let mut without = old.clone();
     without["l2Advertisements"][0]["nodeSelectors"] = rack("left");
-    assert_eq!(cluster.holds(&old, &without), None);
-    cluster.nodes[1].state = NodeState::Serving;
-    cluster.assert_holds(&old, &without, &["from subnet 198.51.100.0/24:"]);
-    let mut held = json!(condition::condition(ConditionType::ConfigurationValid, false, "WouldWithdraw", ""));
-    held["lastTransitionTime"] = json!("2026-01-01T00:00:00Z");
-    (cluster.nodes[1].state, cluster.status) = (NodeState::Down, json!({"conditions": [held]}));
-    assert!(cluster.holds(&old, &without).is_some(), "a reboot ends no hold");
+    for new in [typo, without] {
+        (cluster.nodes[1].state, cluster.situation.held) = (NodeState::Down, None);
+        assert_eq!(cluster.holds(&old, &new), None);
+        cluster.nodes[1].state = NodeState::Serving;
+        cluster.assert_holds(&old, &new, &["from subnet 198.51.100.0/24:"]);
+
+        for state in [NodeState::Leaving, NodeState::Down] {
+            cluster.store_hold();
+            cluster.nodes[1].state = state;
+            assert!(cluster.holds(&old, &new).is_some(), "a drain or a reboot ends no hold");
+        }
+    }
 }
 
 #[test]

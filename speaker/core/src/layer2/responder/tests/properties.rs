@@ -97,6 +97,7 @@ impl Model {
             | Output::Conflict { .. }
             | Output::LeaveComplete
             | Output::Unused { .. }
+            | Output::Asked { .. }
             | Output::Dropped(_) => {}
         }
         Ok(())

@@ -11,7 +11,7 @@ use std::{fs, thread};
 
 use serde_json::{Value, json};
 
-use self::changes::{Change, Edit, Kind};
+use self::changes::{Change, Edit};
 use self::cluster::{Cluster, Outcome};
 use self::network::Loss;
 
@@ -35,24 +35,7 @@ struct Exception {
     covers: fn(&Edit, &Change, &Loss, &Cluster) -> bool,
 }
 
-const EXCEPTIONS: [Exception; 4] = [
-    Exception {
-        change: "A wrong AS number, in a commit that deletes the peer of the only other node with a pod of a `Local` Service",
-        reason: "The remaining node must reset its session to try the number.",
-        covers: |edit, change, loss, cluster| {
-            let Loss::Route(address, router) = loss else { return false };
-            let senders = cluster.announced().senders(*address).filter(|it| format!("{:?}", it.1.target) == *router);
-            let [(_, a), (_, b)] = Vec::from_iter(senders)[..] else { return false };
-            let names =
-                |pointer: &str, peer: &str| cluster.spec().pointer(pointer).is_some_and(|it| it["name"] == peer);
-            [(a, b), (b, a)].into_iter().any(|(gone, kept)| {
-                let deletes =
-                    |it: &Edit| it.kind == Kind::Remove && is(it, &["bgpPeers"]) && names(&it.pointer, &gone.name);
-                let breaks = |it: &Edit| is(it, &["myASN", "peerASN", "localASN"]) && names(it.parent(), &kept.name);
-                (deletes(edit) || breaks(edit)) && change.0.iter().any(deletes) && change.0.iter().any(breaks)
-            })
-        },
-    },
+const EXCEPTIONS: [Exception; 2] = [
     Exception {
         change: "A mistyped range with `onRemoval: Renumber`",
         reason: "It looks like a renumbering.",
@@ -69,11 +52,6 @@ const EXCEPTIONS: [Exception; 4] = [
         change: "A community or prefix length that the router's filter discards",
         reason: "BGP does not tell a speaker which routes the router has accepted.",
         covers: |_, _, loss, _| matches!(loss, Loss::Filtered(_)),
-    },
-    Exception {
-        change: "Selecting only nodes without a pod of a Service with `externalTrafficPolicy: Local`",
-        reason: "The operator does not watch pods, so the guard assumes that every node has endpoints.",
-        covers: |_, _, loss, _| matches!(loss, Loss::Endpoints(_)),
     },
 ];
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crds::condition::Reason;
 use crds::configuration::{Configuration, Turns};
+use crds::speaker::{AddressGroup, LocalEndpoints};
 use k8s_openapi::ByteString;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::JSONSchemaProps;
 use k8s_openapi::jiff::Timestamp;
@@ -22,7 +23,7 @@ use speaker_core::bgp::Password;
 use speaker_core::testing::epoch;
 use speaker_core::view::Labels;
 
-use super::model::{Announced, Model, Served};
+use super::model::{Model, NODES_WITH_PODS, Served};
 use super::network::{self, Desired, Loss, NODES, Network, OWN_ADDRESS};
 use crate::cluster::observe::configuration::configuration;
 
@@ -99,10 +100,6 @@ impl Cluster {
         &self.stack.object["spec"]
     }
 
-    pub(super) fn announced(&self) -> &Announced {
-        &self.desired.announced
-    }
-
     /// Tries another spec, and leaves the cluster as it is. The API server's CEL rules do not run, as with `valuesFrom`.
     pub(super) fn commit(&self, spec: Value) -> Outcome {
         if crds::schema::violation(&SCHEMA, &spec).is_some() {
@@ -131,7 +128,7 @@ impl Cluster {
         let mut evaluation =
             evaluate(manifests, Settings::default(), presence, Some(&self.active), Some(&self.holdings));
         let (active, history) = (&self.active.content, &History::default());
-        guard::apply(&mut evaluation, stack, active, history, (&self.holdings, &self.reported_nodes()));
+        guard::apply(&mut evaluation, stack, active, history, (&self.holdings, &self.situation()));
         let is_same = evaluation.content.as_ref() == Some(&self.active.content);
         if let Some(error) = evaluation.errors.first() {
             assert!(is_same, "the configuration has changed despite this error: {error}");
@@ -170,14 +167,20 @@ impl Cluster {
     }
 
     /// The guard's input.
-    fn reported_nodes(&self) -> Vec<operator_core::reach::Node> {
+    fn situation(&self) -> guard::Situation {
         let node = |node: usize| operator_core::reach::Node {
             name: NODES[node].to_owned(),
             labels: network::labels(node),
             interfaces: self.desired.nodes().contains(&node).then(|| network::interfaces(node)),
             ..Default::default()
         };
-        (0..NODES.len()).map(node).collect()
+        let local = self.services.iter().filter(|facts| facts.key == ServiceKey::new("shop", LOCAL));
+        let local_endpoints = local.map(|facts| LocalEndpoints {
+            addresses: AddressGroup::format(&facts.status.addresses),
+            nodes: NODES_WITH_PODS.map(|node| NODES[node].to_owned()).into(),
+        });
+        let nodes = (0..NODES.len()).map(node).collect();
+        guard::Situation { nodes, local_endpoints: local_endpoints.collect(), ..guard::Situation::default() }
     }
 
     /// Gives out turns until the rollout has ended or stopped.

@@ -16,7 +16,7 @@ use speaker_core::view::{Configuration, InterfaceFilter, Labels, PoolName, Selec
 use super::network::{OWN_ADDRESS, interfaces, labels};
 
 /// The Service with `externalTrafficPolicy: Local` has pods on these nodes.
-const NODES_WITH_PODS: [usize; 2] = [0, 1];
+pub(super) const NODES_WITH_PODS: [usize; 2] = [0, 1];
 
 /// An address of a Service whose class lbstack serves.
 #[derive(Clone)]
