@@ -59,7 +59,7 @@ fn of_carrier(decision: &Decision) -> impl Iterator<Item = Warning> {
     })
 }
 
-/// This node has lost its interface for an address that another announces.
+/// This node has lost its interface for an address that is still announced, by another node or on another subnet.
 fn of_standby(decision: &Decision) -> Option<Warning> {
     let addresses = &decision.announcements.addresses;
     let lost =
@@ -67,7 +67,9 @@ fn of_standby(decision: &Decision) -> Option<Warning> {
     lost.map(|address| {
         Warning::new(
             AnnouncementReason::NoInterface,
-            format!("the node can no longer take over {address}, because its interface for that address is gone"),
+            format!(
+                "the node can no longer serve the clients of {address}, because its interface for that address is gone"
+            ),
         )
         .with_fix("restore the interface, or leave the node out of the advertisement's nodeSelectors")
     })

@@ -1,5 +1,6 @@
 //! This node's interfaces: which ones may answer, and whether one has gone.
 
+use std::mem;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
@@ -20,24 +21,44 @@ pub(super) fn usable<'a>(links: &'a [Link], configuration: &Configuration, elect
 /// a node's default route stands in for an address's subnet only until another node reports that subnet.
 #[derive(Debug, Default)]
 pub(super) struct LostInterface {
-    /// The configuration's number, and each interface's name, subnets and default route.
-    setup: (u64, Vec<(InterfaceName, Vec<IpNet>, bool)>),
-    address: Option<IpAddr>,
+    setup: Setup,
+    /// The address, and whether it has been in one of this node's subnets.
+    lost: Option<(IpAddr, bool)>,
+}
+
+#[derive(Debug, Default, PartialEq)]
+struct Setup {
+    configuration: u64,
+    /// Each interface's name, subnets and default route.
+    interfaces: Vec<(InterfaceName, Vec<IpNet>, bool)>,
 }
 
 impl LostInterface {
     pub(super) fn handle_report(&mut self, view: &View, before: &Announcements, now: &Announcements) -> Option<IpAddr> {
+        let own = view.node_state(&view.node).record?.interfaces.iter();
+        let interfaces = own.map(|it| (it.name.clone(), it.subnets.clone(), it.default_route)).collect();
+        let setup = Setup { configuration: view.configuration.number, interfaces };
+        let former = mem::replace(&mut self.setup, setup);
+
         let reason = |of: &Announcements, address: &IpAddr| of.addresses.get(address).map(|it| it.outcome.withheld());
         let had =
             |it: &IpAddr| matches!(reason(before, it), Some(None | Some(Withheld::NotOwner | Withheld::NoCarrier)));
-        let lacks = |it: &IpAddr| reason(now, it) == Some(Some(Withheld::NoInterface));
-        let own = view.node_state(&view.node).record?.interfaces.iter();
-        let own = own.map(|it| (it.name.clone(), it.subnets.clone(), it.default_route));
-        let setup = (view.configuration.number, own.collect());
-        if setup != self.setup {
-            self.address = now.addresses.keys().copied().filter(lacks).find(|it| self.address == Some(*it) || had(it));
-            self.setup = setup;
+        // Once the last node has lost a subnet, the default route stands in for it, and no client hears the answers.
+        let lacks = |(address, was_on_link): &(IpAddr, bool)| {
+            reason(now, address) == Some(Some(Withheld::NoInterface))
+                || (*was_on_link && !self.setup.is_on_link(address))
+        };
+        if former != self.setup {
+            let known = |address: &IpAddr| self.lost.filter(|(lost, _)| lost == address);
+            let candidate = |it: &IpAddr| known(it).or_else(|| had(it).then(|| (*it, former.is_on_link(it))));
+            self.lost = now.addresses.keys().filter_map(candidate).find(lacks);
         }
-        self.address.filter(lacks)
+        self.lost.filter(lacks).map(|(address, _)| address)
+    }
+}
+
+impl Setup {
+    fn is_on_link(&self, address: &IpAddr) -> bool {
+        self.interfaces.iter().flat_map(|(_, subnets, _)| subnets).any(|subnet| subnet.contains(address))
     }
 }
