@@ -115,6 +115,9 @@ impl Simulation {
         }
 
         let before = self.cluster.operator().configuration().map(|active| active.digest.clone());
+        if self.inputs.configuration.is_some() && self.hold().is_some_and(|hold| !hold.is_approved) {
+            self.skip_held_configuration(&commit);
+        }
         apply_approved(&mut self.cluster, &commit);
         let active = self.cluster.operator().configuration();
         let digest = active.map(|active| &active.digest);
@@ -128,6 +131,15 @@ impl Simulation {
         });
         self.commits.push(commit);
         Decision { evaluation, ..self.state() }
+    }
+
+    /// A configuration that the cluster holds back never becomes active, so the `next` one replaces the cluster's.
+    fn skip_held_configuration(&mut self, next: &Commit) {
+        self.cluster = Cluster::start(&self.inputs, &self.cluster.namespace, Prediction::Approved, self.began);
+        for earlier in &self.commits {
+            let (stack, manifests) = (next.stack.clone(), next.manifests.clone());
+            apply_approved(&mut self.cluster, &Commit { stack, manifests, ..earlier.clone() });
+        }
     }
 
     /// The guard's objection to the last commit, if it has one. An earlier commit that is held stays part of the change.
