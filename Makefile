@@ -283,7 +283,7 @@ sim: ## Check the guarantees in simulated clusters; needs no root: MINUTES=1 SEE
 
 sim-commits: ## Check that no commit surprises, in simulated clusters: MINUTES=1 SEED=N, or SHAPE='WORD...' REPLAY='STEP...'
 	@$(CARGO) run $(LOCKED) --profile sim -p sim --bin sim-commits -- $(if $(MINUTES),--minutes $(MINUTES)) \
-	  $(if $(SEED),--seed $(SEED)) $(if $(SHAPE),--shape '$(SHAPE)') $(if $(REPLAY),--replay '$(REPLAY)')
+	  $(if $(SEED),--seed $(SEED)) $(if $(DEFECT),--defect $(DEFECT)) $(if $(SHAPE),--shape '$(SHAPE)') $(if $(REPLAY),--replay '$(REPLAY)')
 
 sim-membership: ## Simulate 3 to 500 speakers (loss, deaths, partitions) and print a table with its seeds; 500 nodes for longer: MINUTES=10
 	@nice -n 19 $(CARGO) run $(LOCKED) --release -p speaker-core --example sim -- $(MINUTES)

@@ -27,3 +27,4 @@ pub use judge::{Excuse, Finding, Symptom};
 pub use run::{Scenario, Tally};
 pub use search::Search;
 pub use shape::Shape;
+pub use world::defect::Defect;

@@ -41,7 +41,7 @@ fn replay_makes_the_same_writes_each_time() {
 fn text_of_a_drawn_run_replays_it_exactly() {
     let shape = "nodes:2 dmz:a routers:1".parse().unwrap();
     let (mut first, mut second) = (Tally::default(), Tally::default());
-    let (drawn, findings) = Scenario::draw(1, Some(&shape), &mut first);
+    let (drawn, findings) = Scenario::draw(1, Some(&shape), None, &mut first);
 
     let parsed = Scenario::parse(&drawn.shape(), &drawn.steps()).unwrap();
     assert_eq!(parsed.run(false, &mut second), (drawn, findings));
@@ -49,8 +49,19 @@ fn text_of_a_drawn_run_replays_it_exactly() {
 }
 
 #[test]
+#[ignore = "make scenarios"]
+fn short_search_has_no_finding() {
+    let mut tally = Tally::default();
+    for seed in 1..=8 {
+        let (scenario, findings) = Scenario::draw(seed, None, None, &mut tally);
+        assert!(findings.is_empty(), "{findings:?} in: make sim-commits {scenario}");
+    }
+    assert!(tally.holds > 0 && tally.faults > 0, "{tally:?}");
+}
+
+#[test]
 fn every_part_survives_its_text() {
-    let shape = "nodes:3 dmz:ac routers:2 filter metallb";
+    let shape = "nodes:3 dmz:ac routers:2 filter defect:half-commit metallb";
     let steps = format!(
         "{LAN}+{APP}+order:7+leader-dies:3 pools.lan=null+approve revert down:router2 down:c.eth1@5s delete:ledger"
     );
@@ -308,6 +319,86 @@ mod rules {
         let typo = [r#"pools.lan.addresses=["192.168.3.200/29"]"#, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
         expect(&[], "", &[&[LAN, APP], &typo, &["revert"]]);
     }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn plan_does_not_take_a_held_release_as_done() {
+        let install = [LAN, DMZ, APP, r#"onRemoval="Release""#];
+        assert_eq!(expect(&[], "dmz:a", &[&install, &["pools.dmz=null"], &["revert"]]).holds, 1);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn stack_is_degraded_without_the_only_interface_of_a_subnet() {
+        expect(&[], "dmz:a", &[&[DMZ, APP], &["down:a.eth1"]]);
+    }
+}
+
+/// Each deliberate defect has its symptom, in steps that have none without it.
+mod defects {
+    use super::*;
+
+    #[track_caller]
+    fn expect_defect(defect: &str, symptom: Symptom, shape: &str, steps: &[&[&str]]) {
+        let (_, findings) = scenario(&format!("{shape} defect:{defect}"), steps).run(false, &mut Tally::default());
+        assert!(findings.iter().any(|finding| finding.symptom == symptom), "{findings:?}");
+        expect(&[], shape, steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn guard_that_knows_no_pods_cuts_off_a_local_service() {
+        let install = [LAN, r#"services.app={"pods":"a","local":true}"#];
+        let only_b = r#"l2Advertisements.lan.nodeSelectors=[{"matchLabels":{"host":"b"}}]"#;
+        expect_defect("blind-to-pods", Symptom::Loss, "nodes:2", &[&install, &[only_b]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn unguarded_only_session_loses_its_router() {
+        let steps: [&[&str]; 2] = [&[LAN, ROUTER1, APP], &["bgpPeers.router1.ttlSecurity=1"]];
+        expect_defect("unguarded-session", Symptom::Loss, "routers:1", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn fault_that_ends_a_hold_loses_a_service() {
+        expect_defect("fault-approves", Symptom::Loss, "", &[&[LAN, APP], &[ONLY_EXPOSED], &["delete:speaker"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn leader_that_forgets_the_speakers_leaves_them_deleted() {
+        let steps: [&[&str]; 4] = [&[LAN, APP], &[ONLY_EXPOSED], &["leader-dies:0"], &["delete:daemonset"]];
+        expect_defect("forgotten-speakers", Symptom::Loss, "", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn applied_omission_exposes_a_service() {
+        let steps: [&[&str]; 2] = [&[LAN, ROUTER1, APP, "l2Advertisements.lan={}"], &["l2Advertisements.lan=null"]];
+        expect_defect("omission-widens", Symptom::Exposure, "routers:1", &steps);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn half_a_commit_picks_another_pool_than_plan() {
+        expect_defect("half-commit", Symptom::OtherAddress, "", &[&[LAN], &[TEAM_POOL, TEAM_APP]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn address_that_counts_as_used_outlasts_the_correction_of_its_range() {
+        let install = [r#"pools.lan={"addresses":["192.168.3.200/29"]}"#, APP];
+        expect_defect("dead-address-stays", Symptom::DeadAddress, "", &[&install, &[LAN]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn default_of_the_applier_changes_the_planned_id() {
+        let steps: [&[&str]; 2] = [&[LAN, APP, "l2Advertisements.lan={}"], &["l2Advertisements.lan=null"]];
+        expect_defect("defaults-in-id", Symptom::OtherId, "objects", &steps);
+    }
 }
 
 /// The faults that the product has today. Whoever corrects one expects no symptom here.
@@ -332,18 +423,5 @@ mod known_faults {
     fn renumber_moves_a_service_to_another_subnet() {
         let install = [LAN, DMZ, APP, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
         expect(&[Symptom::Loss], "dmz:a", &[&install, &["pools.dmz=null"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn plan_takes_a_held_release_as_done() {
-        let install = [LAN, DMZ, APP, r#"onRemoval="Release""#];
-        expect(&[Symptom::OtherAddress], "dmz:a", &[&install, &["pools.dmz=null"], &["revert"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn stack_stays_ready_without_the_only_interface_of_a_subnet() {
-        expect(&[Symptom::WrongReady], "dmz:a", &[&[DMZ, APP], &["down:a.eth1"]]);
     }
 }

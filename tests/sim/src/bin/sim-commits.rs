@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::Result;
 use clap::Parser;
 use nix::time::ClockId;
-use sim::commits::{Scenario, Search, Tally};
+use sim::commits::{Defect, Scenario, Search, Tally};
 
 #[derive(Parser)]
 struct Args {
@@ -19,6 +19,9 @@ struct Args {
     /// The cluster, as a finding prints it. By default, each seed chooses one.
     #[arg(long)]
     shape: Option<String>,
+    /// Breaks a rule on purpose, in every cluster of the search.
+    #[arg(long)]
+    defect: Option<Defect>,
     /// Runs only these steps, and prints what happens.
     #[arg(long)]
     replay: Option<String>,
@@ -49,7 +52,7 @@ fn search(args: &Args) -> Result<bool> {
     let seed = args.seed.unwrap_or(SystemTime::UNIX_EPOCH.elapsed()?.as_secs() * 1_000);
     println!("sim-commits: SEED={seed}");
 
-    let mut search = Search::new(seed, args.shape.as_deref().map(str::parse).transpose()?);
+    let mut search = Search::new(seed, args.shape.as_deref().map(str::parse).transpose()?, args.defect);
     while processor_time()? < length {
         search.advance();
     }

@@ -162,5 +162,6 @@ fn draw_shape(random: &mut Random) -> Shape {
         routers,
         has_filter: routers > 0 && random.random_bool(0.2),
         form: *[Form::Stack, Form::Stack, Form::Objects, Form::MetalLb].choose(random).expect("it is not empty"),
+        defect: None,
     }
 }

@@ -16,6 +16,7 @@ use super::schema;
 use super::shape::Shape;
 use super::step::Step;
 use super::world::World;
+use super::world::defect::Defect;
 
 /// A cluster, and what happens to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,9 +52,9 @@ impl Scenario {
     }
 
     /// Chooses each step after it has played the one before, up to the first that has findings.
-    pub fn draw(seed: u64, shape: Option<&Shape>, tally: &mut Tally) -> (Self, Vec<Finding>) {
+    pub fn draw(seed: u64, shape: Option<&Shape>, defect: Option<Defect>, tally: &mut Tally) -> (Self, Vec<Finding>) {
         let mut author = Author::new(seed, shape.cloned());
-        let shape = author.shape.clone();
+        let shape = Shape { defect: defect.or(author.shape.defect), ..author.shape.clone() };
         Self::play(shape, false, tally, |state| author.next_step(&state.tree, &state.report))
     }
 

@@ -11,6 +11,7 @@ use super::judge::{Finding, Symptom};
 use super::run::{Scenario, Tally};
 use super::shape::{Form, Shape};
 use super::step::Step;
+use super::world::defect::Defect;
 
 /// A group is shrunk once more when it has grown by this factor, because it may hide another kind.
 const GROWTH: u64 = 8;
@@ -19,6 +20,7 @@ const GROWTH: u64 = 8;
 pub struct Search {
     next_seed: u64,
     shape: Option<Shape>,
+    defect: Option<Defect>,
     /// The work on new seeds.
     pub explored: Tally,
     /// The work on smaller versions of findings.
@@ -43,10 +45,11 @@ struct Example {
 impl Search {
     /// Without a shape, each seed chooses one.
     #[must_use]
-    pub fn new(seed: u64, shape: Option<Shape>) -> Self {
+    pub fn new(seed: u64, shape: Option<Shape>, defect: Option<Defect>) -> Self {
         Self {
             next_seed: seed,
             shape,
+            defect,
             explored: Tally::default(),
             shrinking: Tally::default(),
             groups: BTreeMap::new(),
@@ -60,7 +63,7 @@ impl Search {
             return;
         }
 
-        let (scenario, findings) = Scenario::draw(self.next_seed, self.shape.as_ref(), &mut self.explored);
+        let (scenario, findings) = Scenario::draw(self.next_seed, self.shape.as_ref(), self.defect, &mut self.explored);
         self.next_seed += 1;
         for finding in findings {
             let example = Example { scenario: scenario.clone(), finding };

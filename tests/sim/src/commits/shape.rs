@@ -4,9 +4,11 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::str::FromStr;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Error, Result, bail, ensure};
+use clap::ValueEnum as _;
 use ipnet::Ipv4Net;
 
+use super::world::defect::Defect;
 use crate::model::node::{self, NodeId};
 use crate::model::router;
 
@@ -25,6 +27,7 @@ pub struct Shape {
     /// The routers accept only host routes.
     pub(super) has_filter: bool,
     pub(super) form: Form,
+    pub(super) defect: Option<Defect>,
 }
 
 /// Where git has the pools, advertisements and peers.
@@ -110,6 +113,9 @@ impl fmt::Display for Shape {
         if self.has_filter {
             write!(f, " filter")?;
         }
+        if let Some(name) = self.defect.and_then(|defect| defect.to_possible_value()) {
+            write!(f, " defect:{}", name.get_name())?;
+        }
         match self.form {
             Form::Stack => Ok(()),
             Form::Objects => write!(f, " objects"),
@@ -119,16 +125,18 @@ impl fmt::Display for Shape {
 }
 
 impl FromStr for Shape {
-    type Err = anyhow::Error;
+    type Err = Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        let mut shape = Self { nodes: 1, dmz: Vec::new(), routers: 0, has_filter: false, form: Form::Stack };
+        let mut shape =
+            Self { nodes: 1, dmz: Vec::new(), routers: 0, has_filter: false, form: Form::Stack, defect: None };
         for word in text.split_whitespace() {
             match word.split_once(':').unwrap_or((word, "")) {
                 ("nodes", count) => shape.nodes = count.parse()?,
                 ("dmz", letters) => shape.dmz = nodes_in(letters).collect(),
                 ("routers", count) => shape.routers = count.parse()?,
                 ("filter", "") => shape.has_filter = true,
+                ("defect", name) => shape.defect = Some(Defect::from_str(name, false).map_err(Error::msg)?),
                 ("objects", "") => shape.form = Form::Objects,
                 ("metallb", "") => shape.form = Form::MetalLb,
                 _ => bail!("{word} is no part of a shape; an example is `nodes:3 dmz:ab routers:1 filter objects`"),

@@ -1,5 +1,6 @@
 //! Joins the shipped operator and speakers with the models, and jumps from one timeout to the next.
 
+pub(super) mod defect;
 mod flux;
 pub(super) mod kubernetes;
 pub(super) mod network;
@@ -101,6 +102,7 @@ impl World {
     }
 
     pub(super) fn inject(&mut self, fault: Fault) {
+        self.network.shape.defect.inspect(|defect| defect.handle_fault(&mut self.store));
         match fault {
             Fault::Down(device, length) => {
                 self.switch(device, false);
@@ -158,6 +160,7 @@ impl World {
 
     fn kill_leader(&mut self) {
         trace!(self.network, "the leader dies");
+        self.network.shape.defect.inspect(|defect| defect.handle_leader_death(&mut self.store));
         (self.leader, self.writes_until_death) = (None, None);
         self.leader_wakes_at = self.network.now + LEASE_DURATION;
     }
@@ -263,6 +266,7 @@ impl World {
         self.leader_wakes_at = if is_busy { now.instant + REQUEST_TIME } else { leader.poll_timeout() };
 
         if self.store.version() != version {
+            self.network.shape.defect.inspect(|defect| defect.handle_write(&mut self.store));
             self.kill_leader_after(self.writes_until_death.map(|writes| writes - 1));
         }
     }

@@ -9,6 +9,7 @@ use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
+use super::defect::Defect;
 use super::{World, kubernetes};
 use crate::Random;
 use crate::commits::git::{POOLS, SERVICES, STACK_KIND, Tree};
@@ -20,6 +21,8 @@ const PACES: [u64; 4] = [2, 10, 50, 500];
 /// The operator needs this long to read an object, so an announcement that begins meanwhile is as good as an earlier
 /// one.
 const READING_TIME: Duration = Duration::from_millis(30);
+/// With [`Defect::HalfCommit`], the operator learns of a commit's pools this long after its other objects.
+const LATE_POOLS: Duration = Duration::from_secs(3);
 
 enum Write {
     Apply(Value),
@@ -37,23 +40,21 @@ impl World {
             longest_gap = PACES[random.random_range(0..PACES.len())];
         }
 
-        let mut arrived = Vec::new();
+        let (mut arrived, mut late) = (Vec::new(), Vec::new());
         let mut announced_early = BTreeSet::new();
         for write in writes {
-            let target = match write {
-                Write::Apply(object) => {
-                    let target = Target::of(&object);
-                    self.store.apply(object);
-                    target
-                }
-                Write::Prune(target) => {
-                    self.store.delete(&target);
-                    target
-                }
+            let target = match &write {
+                Write::Apply(object) => Target::of(object),
+                Write::Prune(target) => target.clone(),
             };
+            let has_pool = target.kind == "IPAddressPool" || (target.kind == STACK_KIND && old[POOLS] != new[POOLS]);
+            if has_pool && self.network.shape.defect == Some(Defect::HalfCommit) {
+                late.push(write);
+            } else {
+                self.write(write);
+            }
 
             let mut gap = Duration::from_millis(random.random_range(0..=longest_gap));
-            let has_pool = target.kind == "IPAddressPool" || (target.kind == STACK_KIND && old[POOLS] != new[POOLS]);
             if has_pool && !arrived.is_empty() {
                 self.run_for(READING_TIME);
                 gap = gap.saturating_sub(READING_TIME);
@@ -62,7 +63,21 @@ impl World {
             arrived.extend((target.kind == "Service").then_some(target));
             self.run_for(if order == 0 { Duration::from_millis(200) } else { gap });
         }
+        if !late.is_empty() {
+            self.run_for(LATE_POOLS);
+            late.into_iter().for_each(|write| self.write(write));
+        }
         announced_early
+    }
+
+    fn write(&mut self, write: Write) {
+        match write {
+            Write::Apply(mut object) => {
+                self.network.shape.defect.inspect(|defect| defect.change_applied(&mut object));
+                self.store.apply(object);
+            }
+            Write::Prune(target) => self.store.delete(&target),
+        }
     }
 
     /// An address outside the subnets has no client that could notice its announcement.

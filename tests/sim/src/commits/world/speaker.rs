@@ -209,6 +209,7 @@ impl Process {
 
         if let Some(status) = self.speaker.poll_status(&self.stored.1, network.now) {
             self.stored = (json!(status), status);
+            network.shape.defect.inspect(|defect| defect.change_status(&mut self.stored.0));
             store.edit(&self.own_object, |object| object["status"] = self.stored.0.clone());
         }
     }
