@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 
 use crate::eligibility::Withheld;
-use crate::layer2::election::Announcements;
+use crate::layer2::election::{Announcements, Outcome};
 use crate::view::{Configuration, InterfaceName, Link, View};
 
 /// The links that get a responder. Without a layer-2 advertisement, a link has one only while routes wait for its probes,
@@ -22,8 +22,8 @@ pub(super) fn usable<'a>(links: &'a [Link], configuration: &Configuration, elect
 #[derive(Debug, Default)]
 pub(super) struct LostInterface {
     setup: Setup,
-    /// The address, and whether it has been in one of this node's subnets.
-    lost: Option<(IpAddr, bool)>,
+    /// The address, and the interface that has had its subnet.
+    lost: Option<(IpAddr, Option<InterfaceName>)>,
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -43,22 +43,29 @@ impl LostInterface {
         let reason = |of: &Announcements, address: &IpAddr| of.addresses.get(address).map(|it| it.outcome.withheld());
         let had =
             |it: &IpAddr| matches!(reason(before, it), Some(None | Some(Withheld::NotOwner | Withheld::NoCarrier)));
-        // Once the last node has lost a subnet, the default route stands in for it, and no client hears the answers.
-        let lacks = |(address, was_on_link): &(IpAddr, bool)| {
+        // Once the last node has lost a subnet, the default route stands in for it, and no client hears the answers. A
+        // named interface still answers without its subnet.
+        let is_replaced =
+            |address: &IpAddr, name: &InterfaceName| match now.addresses.get(address).map(|it| &it.outcome) {
+                Some(Outcome::Announce { interfaces, .. }) => !interfaces.contains(name),
+                Some(Outcome::Withheld(_)) | None => self.setup.interfaces.iter().all(|(present, ..)| present != name),
+            };
+        let lacks = |(address, name): &(IpAddr, Option<InterfaceName>)| {
             reason(now, address) == Some(Some(Withheld::NoInterface))
-                || (*was_on_link && !self.setup.is_on_link(address))
+                || (self.setup.on_link(address).is_none() && name.as_ref().is_some_and(|it| is_replaced(address, it)))
         };
         if former != self.setup {
-            let known = |address: &IpAddr| self.lost.filter(|(lost, _)| lost == address);
-            let candidate = |it: &IpAddr| known(it).or_else(|| had(it).then(|| (*it, former.is_on_link(it))));
+            let known = |address: &IpAddr| self.lost.clone().filter(|(lost, _)| lost == address);
+            let candidate = |it: &IpAddr| known(it).or_else(|| had(it).then(|| (*it, former.on_link(it).cloned())));
             self.lost = now.addresses.keys().filter_map(candidate).find(lacks);
         }
-        self.lost.filter(lacks).map(|(address, _)| address)
+        self.lost.as_ref().filter(|lost| lacks(lost)).map(|(address, _)| *address)
     }
 }
 
 impl Setup {
-    fn is_on_link(&self, address: &IpAddr) -> bool {
-        self.interfaces.iter().flat_map(|(_, subnets, _)| subnets).any(|subnet| subnet.contains(address))
+    fn on_link(&self, address: &IpAddr) -> Option<&InterfaceName> {
+        let found = self.interfaces.iter().find(|(_, subnets, _)| subnets.iter().any(|it| it.contains(address)));
+        found.map(|(name, ..)| name)
     }
 }

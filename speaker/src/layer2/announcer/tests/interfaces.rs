@@ -90,9 +90,12 @@ async fn lost_interface_is_reported_through_an_outage_and_until_it_is_back() {
 #[tokio::test(start_paused = true)]
 async fn last_node_of_a_subnet_reports_its_loss_although_the_default_route_answers() {
     let mut world = World::start();
-    for (address, is_lost) in [("192.0.2.9/24", false), ("198.51.100.9/24", true), ("192.0.2.9/24", false)] {
+    for (name, address, is_lost) in
+        [("eth0", "192.0.2.9/24", false), ("eth1", "198.51.100.9/24", true), ("eth0", "192.0.2.9/24", false)]
+    {
         let address: ipnet::IpNet = address.parse().unwrap();
-        let own = Link { addresses: vec![address], subnets: vec![address.trunc()], default_route: true, ..link(1) };
+        let (name, addresses, subnets) = (name.to_owned(), vec![address], vec![address.trunc()]);
+        let own = Link { name, addresses, subnets, default_route: true, ..link(1) };
         let mut seen = Snapshot { services: two_nodes().services, ..snapshot(&["a"]) };
         Arc::make_mut(&mut seen.speakers).insert("a".into(), Arc::new(crate::testing::published(record_of(&own))));
         world.links.send_replace([own].into());
