@@ -132,7 +132,7 @@ impl Node {
 pub struct SpeakerSummary {
     /// The number of the configuration that the speaker uses.
     pub configuration: Option<u64>,
-    /// The peer, state and last error of each BGP session.
+    /// The peer, address, state and last error of each BGP session.
     pub sessions: Vec<SessionStatus>,
     /// How far each session has come in a rollout, by peer.
     pub progress: BTreeMap<String, Progress>,
@@ -154,8 +154,9 @@ impl SpeakerSummary {
     /// Summarizes a status.
     #[must_use]
     pub fn of(status: &SpeakerStatus) -> Self {
-        let session = |SessionStatus { peer, state, last_error, .. }| SessionStatus {
+        let session = |SessionStatus { peer, address, state, last_error, .. }| SessionStatus {
             peer,
+            address,
             state,
             last_error,
             ..SessionStatus::default()

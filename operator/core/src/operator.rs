@@ -224,7 +224,7 @@ impl Operator {
             self.pass_holdings(now);
             return Some(stage);
         }
-        if self.stack.advance(now) {
+        if self.stack.advance(&self.services.allocator, now) {
             self.pass_configuration(now);
             return Some(Stage::Configure);
         }
@@ -330,6 +330,9 @@ impl Operator {
             self.paths.schedule(now.instant);
         }
         self.services.await_pools(self.stack.has_pending_pools());
+        if self.stack.take_postponed_pools() {
+            self.services.handle_postponed_pools(now);
+        }
         if let Some(commit) = self.stack.commit.take() {
             self.history.handle_commit(commit);
         }
@@ -338,7 +341,7 @@ impl Operator {
     /// A reconcile that has begun still gets its responses, so that a written status has its event. The ledger waits
     /// for the writes of Services, because it includes the addresses that they release.
     fn finish(&mut self, now: Now) -> Option<Stage> {
-        if self.stack.is_reconciling() && self.stack.advance(now) {
+        if self.stack.is_reconciling() && self.stack.advance(&self.services.allocator, now) {
             return Some(Stage::Configure);
         }
         let has_recorded = self.history.finish(now.instant)

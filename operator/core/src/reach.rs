@@ -8,6 +8,7 @@
 //! - [`Comparison`] finds the subnets and routers that a change takes away in that cluster.
 //! - [`compare`] finds what a change can take away in any cluster.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
@@ -16,7 +17,9 @@ use crds::speaker::Protocol;
 use crds::stack::{OnRemoval, Rollout};
 use crds::{BGPPeerSpec, resolve};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use resolved::{ConfiguredPeer, Family, InterfaceSelector, Labels, Pool, PoolIndex, PoolName, Selector, any_matches};
+use resolved::{
+    ConfiguredPeer, Family, InterfaceSelector, Labels, Pool, PoolIndex, PoolName, Selector, Target, any_matches,
+};
 
 mod announcers;
 pub mod compare;
@@ -82,6 +85,8 @@ pub struct Peer<'a> {
     pub accepted: &'a Accepted<BGPPeerSpec>,
     /// The peer as the speakers use it.
     pub resolved: ConfiguredPeer,
+    /// Its sessions work only with older settings, which may include another AS number.
+    may_have_other_asn: bool,
 }
 
 /// A way by which the network learns of an address.
@@ -108,7 +113,9 @@ impl<'a> Reach<'a> {
     pub fn new(content: &'a Content) -> Self {
         let (accepted_pools, pools): (Vec<_>, Vec<_>) =
             content.pools.iter().filter_map(|pool| Some((pool, resolve::pool(pool).ok()?))).unzip();
-        let peer = |accepted| Some(Peer { accepted, resolved: resolve::peer(accepted, content).ok()? });
+        let peer = |accepted| {
+            Some(Peer { accepted, resolved: resolve::peer(accepted, content).ok()?, may_have_other_asn: false })
+        };
         Self {
             content,
             ranges: accepted_pools.iter().copied().map(Ranges::of).collect(),
@@ -118,6 +125,24 @@ impl<'a> Reach<'a> {
             advertisements: advertisements(content),
             peers: content.bgp_peers.iter().filter_map(peer).collect(),
         }
+    }
+
+    /// Accounts for the sessions that still run with older settings, and connect to these addresses. Otherwise two commits
+    /// could replace a router, one by its address and one by its AS number.
+    pub(crate) fn with_waiting_routers(mut self, addresses: &BTreeMap<String, IpAddr>, wanted: &Reach<'_>) -> Self {
+        for peer in &mut self.peers {
+            let (Some(address), Some(next)) = (addresses.get(peer.name()), wanted.peer(peer.name())) else { continue };
+            let config = &mut peer.resolved.config;
+            match &mut config.target {
+                Target::Address(own) if own == address => peer.may_have_other_asn = true,
+                Target::Address(own) if next.resolved.config.peer_asn != config.peer_asn => *own = *address,
+                Target::Address(_)
+                | Target::LinkLocal { .. }
+                | Target::Unnumbered { .. }
+                | Target::DefaultGateway(_) => {}
+            }
+        }
+        self
     }
 
     /// The pool from which an address is announced. That includes its draining ranges.

@@ -1,11 +1,11 @@
 //! The per-session data for status and metrics.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use crds::speaker::{AddressFamily, BFDState, SessionState, SessionStatus};
 use speaker_core::bfd::State as Bfd;
-use speaker_core::bgp::{Counters, Family, Session, State};
+use speaker_core::bgp::{Counters, Family, Session, State, Target};
 use tokio::sync::watch;
 
 use crate::bfd;
@@ -45,11 +45,21 @@ impl SessionReport {
 pub(crate) fn status(session: &Session) -> SessionStatus {
     SessionStatus {
         peer: session.config().name.clone(),
+        address: configured_address(session).map(|address| address.to_string()),
         state: session_state(session.state()),
         prefixes_sent: i64::try_from(session.prefixes_sent()).unwrap_or(i64::MAX),
         hold_time_seconds: session.hold_time(),
         families: families(session),
         ..SessionStatus::default()
+    }
+}
+
+/// The router's address, unless the speaker has to discover it.
+pub(super) fn configured_address(session: &Session) -> Option<IpAddr> {
+    match session.config().target {
+        Target::Address(address) => Some(address),
+        Target::LinkLocal { address, .. } => Some(address.into()),
+        Target::Unnumbered { .. } | Target::DefaultGateway(_) => None,
     }
 }
 

@@ -12,7 +12,7 @@ use k8s_openapi::jiff::Timestamp;
 use runtime::deadline::sleep_until;
 use serde::{Deserialize, Serialize};
 use speaker_core::bgp::{
-    ConnectFailure, Limitation, LocalAddresses, Output, Peer, PeerConfig, Session, Shutdown, Snapshot, State, Target,
+    ConnectFailure, Limitation, LocalAddresses, Output, Peer, PeerConfig, Session, Shutdown, Snapshot, State,
 };
 use speaker_core::view::NodeName;
 use tokio::sync::{oneshot, watch};
@@ -309,11 +309,7 @@ impl Task {
     }
 
     fn peer_address(&self) -> Option<IpAddr> {
-        match self.session.config().target {
-            Target::Address(address) => Some(address),
-            Target::LinkLocal { address, .. } => Some(address.into()),
-            Target::Unnumbered { .. } | Target::DefaultGateway(_) => self.path.map(|path| path.peer),
-        }
+        report::configured_address(&self.session).or(self.path.map(|path| path.peer))
     }
 }
 

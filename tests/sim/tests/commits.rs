@@ -115,6 +115,55 @@ mod clean {
     }
 }
 
+/// The correct changes of a cluster's first week. The guard holds only those that take a working path.
+mod first_week {
+    use super::*;
+
+    const LAYER2: &str = r#"l2Advertisements.lan={"ipAddressPools":["lan"]}"#;
+    const IN_LAN: &str = r#"services.app={"pods":"a","pool":"lan"}"#;
+    const IN_ROUTED: &str = r#"services.db={"pods":"b","pool":"routed"}"#;
+
+    /// The number of holds that these steps meet in a cluster with a LAN and one routed pool.
+    #[track_caller]
+    fn holds(steps: &[&[&str]]) -> u64 {
+        let install: &[&str] = &[LAN, LAYER2, ROUTED, ROUTER1, IN_LAN, IN_ROUTED];
+        expect(&[], "nodes:3 routers:2", &[&[install], steps].concat()).holds
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn additions_are_applied() {
+        let for_team = r#"bgpAdvertisements.team={"ipAddressPools":["team"],"peers":["router2"]}"#;
+        assert_eq!(holds(&[&[TEAM_POOL, TEAM_APP], &[ROUTER2, for_team]]), 0);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn services_move_and_retire_without_an_approval() {
+        let renumber = [r#"onRemoval="Renumber""#, r#"drainFor="3s""#, r#"pools.lan.addresses=["192.168.33.220/30"]"#];
+        let retire = ["services.db=null", "pools.routed=null", "bgpAdvertisements.routed=null"];
+        assert_eq!(holds(&[&renumber, &[r#"services.db.pool="lan""#], &retire]), 0);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn dead_router_is_replaced_under_either_name_or_retired() {
+        let same_name = [r#"bgpPeers.router1.peerAddress="192.168.33.6""#, "bgpPeers.router1.peerASN=64502"];
+        for change in [&same_name[..], &["bgpPeers.router1=null", ROUTER2], &["bgpPeers.router1=null"]] {
+            assert_eq!(holds(&[&["down:router1"], change]), 0, "{change:?}");
+        }
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn working_router_and_working_routes_go_only_with_an_approval() {
+        assert_eq!(holds(&[&[ROUTER2], &["bgpPeers.router1=null"], &["approve"]]), 1);
+        let [both, one] =
+            [r#"["lan","routed"]"#, r#"["routed"]"#].map(|it| format!("bgpAdvertisements.routed.ipAddressPools={it}"));
+        assert_eq!(holds(&[&[&both], &[&one], &["approve"]]), 1);
+    }
+}
+
 /// Each excuse spares a finding.
 mod excuses {
     use super::*;
@@ -332,6 +381,54 @@ mod rules {
     fn stack_is_degraded_without_the_only_interface_of_a_subnet() {
         expect(&[], "dmz:a", &[&[DMZ, APP], &["down:a.eth1"]]);
     }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn history_has_the_outage_of_an_approved_class() {
+        expect(&[], "", &[&[LAN, APP], &[r#"loadBalancerClass="other""#], &["approve"], &["leader-dies:0"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn history_has_an_outage_that_began_as_the_leader_died() {
+        expect(&[], "", &[&[LAN, APP], &[ONLY_EXPOSED], &["approve", "leader-dies:7"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn renumbering_into_another_subnet_is_held() {
+        let install = [LAN, DMZ, APP, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
+        assert_eq!(expect(&[], "dmz:a", &[&install, &["pools.dmz=null"], &["approve"]]).holds, 1);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn router_is_not_replaced_by_two_commits_in_either_order() {
+        let (address, asn) = (r#"bgpPeers.router1.peerAddress="192.168.33.6""#, "bgpPeers.router1.peerASN=64502");
+        for [first, second] in [[address, asn], [asn, address]] {
+            assert_eq!(expect(&[], "nodes:2 routers:2", &[&[LAN, ROUTER1, APP], &[first], &[second]]).holds, 1);
+        }
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn service_waits_for_pools_that_are_postponed() {
+        let steps: [&[&str]; 2] = [&[LAN, "requireApproval=true"], &[TEAM_POOL, TEAM_APP, "order:713"]];
+        assert!(expect(&[], "", &steps).excuses.is_empty());
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn address_stays_unused_while_the_speakers_restart() {
+        let install = [LAN, r#"pools.dmz={"addresses":["192.168.54.200/29"]}"#, r#"services.app={"pods":"ab"}"#];
+        expect(&[], "nodes:2", &[&install, &["delete:daemonset"], &["pools.dmz=null"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn advertisement_without_any_peer_leaves_the_stack_ready() {
+        expect(&[], "routers:1 metallb", &[&[ROUTED, APP], &["down:router1@2s"]]);
+    }
 }
 
 /// Each deliberate defect has its symptom, in steps that have none without it.
@@ -410,18 +507,5 @@ mod known_faults {
     fn omission_is_held_although_its_router_is_dead() {
         let install = [LAN, ROUTER1, APP, "l2Advertisements.lan={}"];
         expect(&[Symptom::NeedlessHold], "routers:1", &[&install, &["down:router1"], &["l2Advertisements.lan=null"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn history_misses_the_outage_of_an_approved_class() {
-        expect(&[Symptom::WrongHistory], "", &[&[LAN, APP], &[r#"loadBalancerClass="other""#], &["approve"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn renumber_moves_a_service_to_another_subnet() {
-        let install = [LAN, DMZ, APP, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
-        expect(&[Symptom::Loss], "dmz:a", &[&install, &["pools.dmz=null"]]);
     }
 }

@@ -23,6 +23,7 @@ use super::registry::pool_index::PoolIndex;
 use super::status::announced::{Announcements, ForeignHost};
 use super::{Allocation, Holdings, ServiceKey};
 use crds::condition::WaitingReason;
+use crds::configuration::Content;
 use crds::tentative::Tentative;
 use crds::{Configuration, SpeakerStatus};
 use k8s_openapi::jiff::Timestamp;
@@ -38,6 +39,7 @@ mod eviction;
 mod exchange;
 mod outcome;
 mod remarks;
+mod renumbering;
 mod settings;
 mod snapshot;
 
@@ -108,7 +110,7 @@ impl Allocator {
         let resumes = mem::replace(&mut self.settings.waits_for_pools, waits) && !waits;
         if resumes {
             let new =
-                self.registry.records.iter().filter(|record| record.facts.load_balancer && record.holds_nothing());
+                self.registry.records.iter().filter(|record| record.facts.load_balancer && record.held.is_empty());
             self.registry.schedule.add_all(new.map(|record| &record.facts));
         }
         resumes
@@ -118,6 +120,34 @@ impl Allocator {
     /// when the pools have changed.
     pub fn pick_again(&mut self, now: Timestamp) {
         self.settings.picks_again_since.get_or_insert(now.as_second() - PICK_AGAIN_SECONDS);
+    }
+
+    /// Lets the next round release those addresses instead. Their Services then wait for the pools, like new ones.
+    pub fn take_back_picks(&mut self, now: Timestamp) {
+        self.pick_again(now);
+        self.settings.takes_back_picks = true;
+        for address in Vec::from_iter(self.registry.trials.picks()) {
+            self.registry.decide_for_holders(address);
+        }
+    }
+
+    /// Offers an abandoned pick to the holder of the next new one, which would have got it from the whole commit.
+    fn close_gap(&mut self, gap: IpAddr, since: i64) {
+        let registry = &self.registry;
+        let may_move =
+            |pick: &IpAddr| registry.trials.abandoned_since(*pick).is_none() && registry.is_new_pick(*pick, since);
+        if let Some(next) = registry.trials.picks().filter(|pick| *pick > gap).filter(may_move).min() {
+            self.settings.picks_again_since.get_or_insert(since);
+            self.registry.decide_for_holders(next);
+        }
+    }
+
+    /// The address that `onRemoval: Renumber` would give in place of each present one, if `wanted` replaced `active`.
+    pub(crate) fn successors(&self, active: &Content, wanted: &Content) -> BTreeMap<IpAddr, IpAddr> {
+        let [under_way, mut all] =
+            [active, wanted].map(|it| renumbering::successors(&self.registry, &self.settings, it));
+        all.retain(|address, _| !under_way.contains_key(address));
+        all
     }
 
     /// Replaces the set of addresses that `source` blocks.
@@ -292,7 +322,11 @@ impl Allocator {
             self.registry.schedule.add(record.facts.turn());
         }
         for address in freed {
+            let abandoned_since = self.registry.trials.abandoned_since(address);
             self.registry.drop_holder(address, key);
+            if let Some(since) = abandoned_since {
+                self.close_gap(address, since);
+            }
         }
     }
 
@@ -319,6 +353,7 @@ impl Allocator {
         self.decide_in_order(named, now, &mut allocations);
         self.decide_in_order(unnamed, now, &mut allocations);
         self.exchanges.advance(&mut self.registry, &self.settings);
+        self.settings.takes_back_picks = false;
         if !self.settings.waits_for_speakers {
             self.settings.picks_again_since = None;
         }

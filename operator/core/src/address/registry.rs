@@ -140,10 +140,13 @@ impl Registry {
         if holders.is_empty() {
             self.addresses.holders.remove(&address);
             self.unused.remove(&address);
+            let last_holder = self.trials.abandoned_since(address).is_none().then_some(key);
             // An address that a foreign host uses is retained for that host, so that it is allocated last.
             let host = self.trials.forget(address);
             let host = host.map(|host| ServiceKey::new(FOREIGN_HOSTS, host.mac().unwrap_or("unknown")));
-            self.addresses.retain_for(address, host.as_ref().unwrap_or(key), &mut self.schedule);
+            if let Some(owner) = host.as_ref().or(last_holder) {
+                self.addresses.retain_for(address, owner, &mut self.schedule);
+            }
         } else if is_named(at, holders.len()) {
             self.decide_for_partners(address, key);
         }

@@ -55,11 +55,13 @@ pub(super) struct Routes {
     pub(super) addresses: String,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Service {
     pub(super) failure: Option<Box<Problem>>,
     /// Since when its stored conditions say that it works.
     pub(super) announced_at: Option<Timestamp>,
+    /// Since when it has had an address.
+    pub(super) allocated_at: Option<Timestamp>,
     pub(super) owners: Vec<Owner>,
 }
 
@@ -109,12 +111,21 @@ impl Observation {
         };
         let announced =
             shown.announced.as_ref().filter(|it| it.status == "True" && problems::of_probes(shown).is_none());
+        let allocated = shown.allocated.as_ref().filter(|it| it.status == "True");
         let service = Service {
             failure: problems::of_clients(key, shown, announcements).map(Box::new),
             announced_at: announced.map(|condition| condition.last_transition_time.0),
+            allocated_at: allocated.map(|condition| condition.last_transition_time.0),
             owners: shown.addresses.iter().map(owner).collect(),
         };
         self.services.insert(key.clone(), service);
+    }
+
+    /// Adds a Service of a class that lbstack no longer serves, and whose status no other controller has written since.
+    pub fn add_disowned(&mut self, key: &ServiceKey) {
+        let message = "the stack's loadBalancerClass no longer selected it".to_owned();
+        let failure = Problem { reason: "OtherClass".to_owned(), message, since: None };
+        self.services.insert(key.clone(), Service { failure: Some(Box::new(failure)), ..Service::default() });
     }
 }
 

@@ -20,6 +20,8 @@ use crate::text::{listed, named};
 const SETTLED: SignedDuration = SignedDuration::from_secs(5);
 /// A shorter time between two leaders is an orderly handover. The last renewal of the Lease precedes it by up to 2 s.
 const LEAST_UNKNOWN: SignedDuration = SignedDuration::from_secs(8);
+/// A killed leader may not have stored what began this long before its last renewal of the Lease.
+const MAY_BE_UNSTORED: SignedDuration = SignedDuration::from_secs(10);
 /// The time that Kubernetes may need to notice a dead node.
 const NOT_READY: SignedDuration = SignedDuration::from_secs(50);
 const MAX_MESSAGE_CHARS: usize = 240;
@@ -71,14 +73,14 @@ impl Recorder {
     /// Records what has changed about the nodes and the Services.
     pub fn observe(&mut self, history: &mut History, seen: &Observation, now: Timestamp) -> Vec<Change> {
         let mut log = Log { history, now, changes: Vec::new() };
-        let follows_leader = self.unwatched_since.is_some();
-        if let Some(since) = self.unwatched_since.take().filter(|since| now.duration_since(*since) >= LEAST_UNKNOWN) {
+        let unwatched_since = self.unwatched_since.take();
+        if let Some(since) = unwatched_since.filter(|since| now.duration_since(*since) >= LEAST_UNKNOWN) {
             let message = "no operator was watching, so what follows may have begun or ended earlier";
             log.add(Entry { end: Some(now), ..Entry::new(since, Kind::Unknown, "", "", message) });
         }
 
-        self.observe_nodes(&mut log, seen, follows_leader);
-        self.observe_services(&mut log, seen);
+        self.observe_nodes(&mut log, seen, unwatched_since.is_some());
+        self.observe_services(&mut log, seen, unwatched_since);
         log.finish()
     }
 
@@ -156,12 +158,13 @@ impl Recorder {
         risks.into_iter().for_each(|risk| log.add(risk));
     }
 
-    fn observe_services(&mut self, log: &mut Log<'_>, seen: &Observation) {
+    fn observe_services(&mut self, log: &mut Log<'_>, seen: &Observation, unwatched_since: Option<Timestamp>) {
         let (now, mut outages, mut moves) = (log.now, Vec::new(), Moves::new());
         let lasting = log.history.lasting(Kind::Outage);
         self.services.retain(|key, _| seen.services.contains_key(key));
         for (key, service) in &seen.services {
-            let known = self.services.entry(key.clone()).or_insert_with(|| Known::from_conditions(service));
+            let stored = || Known::from_conditions(service, unwatched_since);
+            let known = self.services.entry(key.clone()).or_insert_with(stored);
             known.follow_owners(key, service, &mut moves);
 
             let Some(failure) = &service.failure else {
@@ -193,9 +196,19 @@ impl Recorder {
 }
 
 impl Known {
-    fn from_conditions(service: &Service) -> Self {
+    /// The previous leader may have died between the write of a failed condition and that of the history. A condition
+    /// that failed well after the allocation shows that the Service had worked.
+    fn from_conditions(service: &Service, unwatched_since: Option<Timestamp>) -> Self {
+        let mut working_since = service.announced_at;
+        if let Some(failed_at) = service.failure.as_ref().and_then(|failure| failure.since)
+            && unwatched_since.is_some_and(|since| since - MAY_BE_UNSTORED <= failed_at)
+            && service.allocated_at.is_some_and(|allocated_at| allocated_at + SETTLED <= failed_at)
+        {
+            working_since = working_since.or(service.allocated_at);
+        }
+
         let owners = service.owners.iter().filter_map(|owner| Some((owner.address, owner.stored.clone()?)));
-        Self { working_since: service.announced_at, is_failing: false, owners: owners.collect() }
+        Self { working_since, is_failing: false, owners: owners.collect() }
     }
 
     /// An address keeps its last owner while it has none or two, as it does during a handover.

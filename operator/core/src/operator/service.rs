@@ -26,11 +26,12 @@ use super::version::is_newer;
 use super::{Stage, TRACED};
 use crate::address::{Allocation, Allocator, Blocker, Ledger, ServiceKey};
 use crate::cluster::{ByName, Changes, Node, changes};
+use crate::stack::configuration::accept::has_same_pools;
 use crate::time::Now;
 use announcements::AnnouncementTracker;
 use burst::Burst;
 use clock::Clock;
-use crds::{Configuration, IPAddressPoolSpec, SpeakerStatus};
+use crds::SpeakerStatus;
 use event_queue::EventQueue;
 use first_reports::{FirstReports, SUBNET_TIMEOUT};
 use holdings::HoldingsPublisher;
@@ -145,10 +146,11 @@ impl Controller {
         self.allocator.configure(configuration);
         // A predicted commit arrives whole, and at an unknown time.
         let former = previous.map(|previous| previous.configuration);
-        if self.is_live && former.is_none_or(|former| !offered(&former).eq(offered(configuration))) {
+        if self.is_live && former.is_none_or(|former| !has_same_pools(&former.content, &configuration.content)) {
             self.allocator.pick_again(wall);
         }
         self.observation.configure(&configuration.content);
+        self.holdings.has_peers = !configuration.content.bgp_peers.is_empty();
         self.announcements.skips_probes = configuration.content.skips_probes;
         self.announcements.pools.clone_from(&configuration.content.pools);
         self.announcements.include_all();
@@ -167,6 +169,15 @@ impl Controller {
     /// Gives no new Service an address while the pools are about to change.
     pub(super) fn await_pools(&mut self, are_pending: bool) {
         self.must_allocate |= self.allocator.wait_for_pools(are_pending);
+    }
+
+    /// Takes back the addresses that have just been picked. A speaker would announce them before a postponed change of
+    /// the pools becomes active, and they would then stay.
+    pub(super) fn handle_postponed_pools(&mut self, now: Now) {
+        if self.is_live {
+            self.allocator.take_back_picks(now.wall);
+            self.must_allocate = true;
+        }
     }
 
     /// Takes the stored ledger, or later the entries that another writer has added to it.
@@ -514,12 +525,6 @@ impl Controller {
         self.outputs.push_back(Output::WriteStatus(Box::new(write)));
         self.pending_writes += 1;
     }
-}
-
-/// The pools of a configuration, without what only drains.
-fn offered(configuration: &Configuration) -> impl Iterator<Item = (&String, &IPAddressPoolSpec)> {
-    let pools = configuration.content.pools.iter().filter(|pool| !pool.spec.addresses.is_empty());
-    pools.map(|pool| (&pool.name, &pool.spec))
 }
 
 /// Whether the last observed version of a Service has the type `LoadBalancer`.

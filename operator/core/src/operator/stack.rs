@@ -25,7 +25,7 @@ use super::output::{Measurement, Output};
 use super::request::Caller;
 use super::watch::{WatchEvent, Watched};
 use super::{Setup, TRACED};
-use crate::address::Holdings;
+use crate::address::{Allocator, Holdings};
 use crate::cluster::{ByName, Changes, Node};
 use crate::history::Commit;
 use crate::stack::children::daemonset::OwnPod;
@@ -188,6 +188,11 @@ impl Controller {
         self.pool_changes.are_pending()
     }
 
+    /// Whether a change of the pools has been postponed since the last call.
+    pub(super) fn take_postponed_pools(&mut self) -> bool {
+        mem::take(&mut self.pool_changes.has_just_postponed)
+    }
+
     pub(super) fn handle_update(&mut self, update: Update, now: Now) {
         if let Update::Watched(watched, event) = &update {
             self.pool_changes.handle_event(&self.context.cache, *watched, event);
@@ -249,7 +254,7 @@ impl Controller {
     }
 
     /// Begins or continues a reconcile. Returns whether there was anything to do.
-    pub(super) fn advance(&mut self, now: Now) -> bool {
+    pub(super) fn advance(&mut self, allocator: &Allocator, now: Now) -> bool {
         if self.context.client.is_waiting() || (!self.is_reconciling() && !self.context.wake.take_due(now.instant)) {
             return false;
         }
@@ -259,7 +264,7 @@ impl Controller {
         }
 
         if let Some(mut reconcile) = self.running.take().or_else(|| self.start()) {
-            if reconcile.span.clone().in_scope(|| self.resume(&mut reconcile)).is_pending() {
+            if reconcile.span.clone().in_scope(|| self.resume(&mut reconcile, allocator)).is_pending() {
                 self.running = Some(reconcile);
                 return true;
             }

@@ -102,6 +102,11 @@ impl<'a> Chooser<'a> {
         Self { ignores_holders: true, ..self }
     }
 
+    /// Chooses as if these pools were active, with `onRemoval: Renumber`.
+    pub(super) fn renumbering_into(self, pool_index: &'a PoolIndex) -> Self {
+        Self { pool_index, on_removal: OnRemoval::Renumber, ..self }
+    }
+
     /// Returns the choice, and the families and pools for which the request is not met.
     pub(super) fn choose(mut self, request: &Request) -> (Choice, Vec<Lack>) {
         let mut keepable = self.keepable();

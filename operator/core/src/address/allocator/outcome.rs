@@ -224,7 +224,35 @@ impl Decider<'_> {
         record.accepted_ports = is_on_node.then(|| record.facts.ports.clone());
     }
 
+    /// Releases a Service's addresses if they are all new picks, or have been released as such.
+    fn take_back_picks(&mut self, key: &ServiceKey) -> Option<Allocation> {
+        let record = self.registry.records.get(key).filter(|record| !record.holds_nothing())?;
+        let picks = Vec::from_iter(record.assigned());
+        let since = if self.settings.takes_back_picks { self.settings.picks_again_since } else { None };
+        let is_new = |address: &IpAddr| since.is_some_and(|since| self.registry.is_new_pick(*address, since));
+        let is_abandoned = |address: &IpAddr| self.registry.trials.abandoned_since(*address).is_some();
+        if !picks.iter().all(is_new) || !record.leaving.iter().all(is_abandoned) {
+            return None;
+        }
+
+        self.abandon_picks(&picks);
+        self.registry.release(key, &picks);
+        Some(Allocation::Release(picks))
+    }
+
+    fn abandon_picks(&mut self, released: &[IpAddr]) {
+        if let Some(since) = self.settings.picks_again_since {
+            self.registry.abandon_picks(released, since);
+        }
+    }
+
     fn choose_and_apply(&mut self, key: &ServiceKey, now: Timestamp) -> Allocation {
+        if self.settings.waits_for_pools
+            && let Some(allocation) = self.take_back_picks(key)
+        {
+            return allocation;
+        }
+
         let Some(pool_index) = &self.registry.addresses.pool_index else { return Allocation::LeaveAlone };
         let Some(record) = self.registry.records.get(key) else { return Allocation::LeaveAlone };
         let is_new = record.holds_nothing()
@@ -305,6 +333,7 @@ impl Decider<'_> {
         let (old, released): (Vec<_>, Vec<_>) = gone.iter().cloned().partition(|held| self.retires(held, wanted));
         let released: Vec<IpAddr> = released.into_iter().map(|held| held.address).collect();
         self.retire(key, old, now);
+        self.abandon_picks(&released);
         self.registry.leave(key, &released);
         // A retiring address was never unassigned.
         let gained: Vec<IpAddr> = new.iter().copied().filter(|address| !back.contains(address)).collect();

@@ -24,6 +24,8 @@ pub(super) struct Settings {
     pub(super) waits_for_pools: bool,
     /// In this round, an address that was picked since this Unix time is picked again, unless it was announced.
     pub(super) picks_again_since: Option<i64>,
+    /// In this round, such an address is released instead, if the allocator waits for pools.
+    pub(super) takes_back_picks: bool,
     pub(super) namespaces: BTreeMap<String, Labels>,
 }
 

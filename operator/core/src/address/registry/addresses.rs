@@ -48,8 +48,14 @@ impl Addresses {
         (!self.blocked.blockers(address).any(Blocker::is_host)).then_some(pool.name.as_str())
     }
 
-    /// Switches to new pools, and marks the held, retained and blocked addresses in them.
+    /// Switches to new pools.
     pub(crate) fn lay_out(&mut self, mut pool_index: PoolIndex, records: &Records) {
+        self.mark_in(&mut pool_index, records);
+        self.pool_index = Some(pool_index);
+    }
+
+    /// Marks the held, retained and blocked addresses in pools that have just been read.
+    pub(crate) fn mark_in(&self, pool_index: &mut PoolIndex, records: &Records) {
         for (address, holders) in &self.holders {
             pool_index.take(*address, None);
             // Holders are sorted, so those of one namespace are adjacent.
@@ -65,7 +71,6 @@ impl Addresses {
         for address in self.blocked.addresses() {
             pool_index.take(address, self.ledger.since(address));
         }
-        self.pool_index = Some(pool_index);
     }
 
     /// Restores the ledger after a restart. Entries for addresses that are held again are dropped.

@@ -30,6 +30,8 @@ pub(crate) struct Trials {
     by_address: BTreeMap<IpAddr, Trial>,
     /// The picked addresses whose trial has ended although no node has announced them, because no advertisement does.
     unadvertised: BTreeSet<IpAddr>,
+    /// The picks that their Services are giving up for other pools, with the Unix time since which picks count as new.
+    abandoned: BTreeMap<IpAddr, i64>,
     /// The addresses that became tentative after the last review. A report about one may be older than that.
     unreviewed: BTreeSet<IpAddr>,
 }
@@ -58,6 +60,16 @@ impl Trials {
         self.by_address.contains_key(&address) || self.unadvertised.contains(&address)
     }
 
+    /// The addresses that lbstack has picked, and that no node has announced.
+    pub(crate) fn picks(&self) -> impl Iterator<Item = IpAddr> {
+        self.by_address.keys().chain(&self.unadvertised).copied()
+    }
+
+    /// `Some` if the address is a pick that its Service is giving up. Picks since this Unix time are new.
+    pub(crate) fn abandoned_since(&self, address: IpAddr) -> Option<i64> {
+        self.abandoned.get(&address).copied()
+    }
+
     /// The number of replacements that lead to `address`, if a Service gets it in place of those that are `gone`.
     fn replacements(&self, address: IpAddr, gone: &[Held]) -> u8 {
         let of_family = gone.iter().map(|held| held.address).filter(|old| old.is_ipv4() == address.is_ipv4());
@@ -83,6 +95,7 @@ impl Trials {
         self.tentative.remove(&address);
         self.unreviewed.remove(&address);
         self.unadvertised.remove(&address);
+        self.abandoned.remove(&address);
         self.by_address.remove(&address)?.foreign_host
     }
 }
@@ -91,6 +104,7 @@ impl Registry {
     /// Makes an address tentative that a Service is about to get in place of those that are `gone`, and puts it on trial
     /// if lbstack has picked it. A Service that joins other holders shares their state.
     pub(crate) fn begin_trial(&mut self, key: &ServiceKey, address: IpAddr, gone: &[Held]) {
+        self.trials.abandoned.remove(&address);
         let Some(record) = self.records.get(key) else { return };
         if self.addresses.node_address(address).is_some() {
             return self.clear(address);
@@ -132,6 +146,15 @@ impl Registry {
     pub(crate) fn is_new_pick(&self, address: IpAddr, since: i64) -> bool {
         let mut holders = self.addresses.holders_of(address).iter().filter_map(|holder| self.records.get(holder));
         self.trials.is_picked(address) && holders.all(|it| it.facts.status.allocated_at.is_none_or(|at| at >= since))
+    }
+
+    /// Notes which of the addresses that a Service releases are new picks. Nobody knows them, so they are not retained.
+    pub(crate) fn abandon_picks(&mut self, released: &[IpAddr], since: i64) {
+        for address in released {
+            if self.is_new_pick(*address, since) && !self.trials.has_failed(*address) {
+                self.trials.abandoned.insert(*address, since);
+            }
+        }
     }
 
     fn is_chosen_by_user(&self, record: &Record, address: IpAddr) -> bool {

@@ -131,7 +131,7 @@ pub enum Allocation {
     Keep(Grant),
     /// The Service's addresses change.
     Assign(Assignment),
-    /// The Service is no longer a load balancer and releases these addresses.
+    /// The Service releases these addresses: it is no longer a load balancer, or starts again as a new Service.
     Release(Vec<IpAddr>),
     /// The Service does not have what it requests.
     Waiting(Waiting),

@@ -40,8 +40,8 @@ pub struct Announcements {
     /// The Services that have pods, of which none is ready.
     unready: BTreeSet<ServiceKey>,
     probes: Probes,
-    /// The addresses that are answered for off-subnet, and that no host has asked their present owner for.
-    unasked: BTreeSet<IpAddr>,
+    /// The addresses that a node answers for off-subnet without ever having had a request, each with that node.
+    unasked: BTreeSet<(IpAddr, String)>,
     subnets: BTreeSet<IpNet>,
 }
 
@@ -177,7 +177,7 @@ impl Announcements {
         let unserved = sides.into_iter().flat_map(|side| side.unserved.keys());
         let unserved = unserved.filter(|key| self.unserved.get(key) != earlier.unserved.get(key));
         changed.extend(unserved.map(|(_, address)| *address..=*address));
-        changed.extend(self.unasked.symmetric_difference(&earlier.unasked).map(|address| *address..=*address));
+        changed.extend(self.unasked.symmetric_difference(&earlier.unasked).map(|(address, _)| *address..=*address));
         Some(changed)
     }
 
@@ -254,9 +254,10 @@ impl Announcements {
         self.is_withheld_for(AnnouncementReason::NoAdvertisement, address)
     }
 
-    /// Whether the only node that answers for an address does so off-subnet, and has had no request for it.
+    /// Whether each node that answers for an address does so off-subnet, and has had no request for it.
     pub(crate) fn is_unasked(&self, address: IpAddr) -> bool {
-        self.unasked.contains(&address) && self.announcers(address, Protocol::Layer2).count() == 1
+        let mut nodes = self.announcers(address, Protocol::Layer2).peekable();
+        nodes.peek().is_some() && nodes.all(|node| self.unasked.contains(&(address, node.to_owned())))
     }
 
     /// Whether an address lies outside the nodes' subnets, and waits for pods or for a session.
@@ -299,7 +300,7 @@ impl Announcements {
             all.live_speakers += 1;
             all.configurations.extend(status.configuration.map(|number| (node.to_owned(), number)));
             all.groups.extend(groups(node, status));
-            all.unasked.extend(status.unasked());
+            all.unasked.extend(status.unasked().map(|address| (address, node.to_owned())));
             let interfaces = status.member.iter().flat_map(|member| &member.interfaces);
             all.subnets.extend(interfaces.flat_map(|it| &it.subnets).filter_map(|subnet| subnet.parse::<IpNet>().ok()));
         }

@@ -53,6 +53,12 @@ impl Holdings {
         self.classes.extend(holder.class.clone().map(|class| (holder.key.clone(), class)));
     }
 
+    /// Makes `NoPeer` a warning. A configuration without any peer asks for no route, so none is missing.
+    pub(crate) fn expect_no_routes(&mut self) {
+        let without_peer = self.unannounced.iter_mut().filter(|it| it.reason == AnnouncementReason::NoPeer.as_str());
+        without_peer.for_each(|unannounced| unannounced.severity = Severity::Warning);
+    }
+
     /// The counters of the pools that users can run out of. The API server's pool is always full.
     pub fn user_pools(&self) -> impl Iterator<Item = (&String, &PoolCounters)> {
         self.pools.iter().filter(|(name, _)| *name != ApiServerSettings::POOL)

@@ -25,6 +25,8 @@ pub(in crate::operator) struct HoldingsPublisher {
     /// `None` until the initial sync is complete. An equal snapshot keeps the `Arc`.
     pub(in crate::operator) published: Option<Arc<Holdings>>,
     pub(super) publish_at: Wake,
+    /// The active configuration has a BGP peer.
+    pub(super) has_peers: bool,
     /// The value of [`Allocator::changes`] at the last snapshot.
     published_changes: u64,
     /// Addresses within [`ANNOUNCE_GRACE`] that are not announced yet, with the time of their first snapshot.
@@ -53,6 +55,9 @@ impl HoldingsPublisher {
         self.published_changes = allocator.changes();
         let mut holdings = allocator.holdings();
         announcements.fill(&mut holdings);
+        if !self.has_peers {
+            holdings.expect_no_routes();
+        }
         let previous = self.published.take();
         // The addresses in the first snapshot predate this leader, so they get no grace period.
         if let Some(previous) = &previous {

@@ -66,6 +66,12 @@ impl Observer {
         for (key, status) in self.served(allocator, records) {
             seen.add_service(key, status, &tracker.current);
         }
+        for facts in records.keys().filter_map(|key| allocator.facts(key)) {
+            let has_our_address = facts.status.written_by_us() && !facts.status.addresses.is_empty();
+            if facts.load_balancer && has_our_address && !is_ours(facts, &self.class) {
+                seen.add_disowned(&facts.key);
+            }
+        }
         self.latest = Some(seen);
     }
 

@@ -6,7 +6,7 @@
 
 use super::reconcile::{Progress, Step};
 use super::{Context, Controller, observe, own_pod};
-use crate::address::Holdings;
+use crate::address::{Allocator, Holdings};
 use crate::operator::Prediction;
 use crate::operator::output::Measurement;
 use crate::operator::request::{Request, Verb};
@@ -14,7 +14,7 @@ use crate::operator::watch::Watched;
 use crate::reach;
 use crate::stack::children::daemonset::{self, OwnPod};
 use crate::stack::children::plan::{Plan, PlanInput, StepName, plan};
-use crate::stack::configuration::accept::{digest_of_offered, takes_from_holders};
+use crate::stack::configuration::accept::{digest_of_offered, has_same_pools, takes_from_holders};
 use crate::stack::configuration::active::next;
 use crate::stack::configuration::annex::{AcceptedSpeakers, Annex};
 use crate::stack::configuration::guard::{Situation, Surroundings};
@@ -62,7 +62,7 @@ pub(super) struct Attempt {
 
 impl Controller {
     /// Evaluates the configuration, and plans it unless it has to wait.
-    pub(super) fn attempt(&mut self, pass: Pass, progress: &mut Progress) -> Step {
+    pub(super) fn attempt(&mut self, pass: Pass, progress: &mut Progress, allocator: &Allocator) -> Step {
         let holdings = self.holdings.clone();
         let presence = if pass == Pass::AsWritten { progress.presence() } else { StackPresence::Grace };
         let mut evaluation = self.evaluate(presence, progress.stack.as_ref(), holdings.as_deref());
@@ -70,7 +70,7 @@ impl Controller {
             self.history.handle_wanted(wanted, self.context.now.instant);
         }
         if let Some(holdings) = holdings.as_deref().filter(|_| !matches!(presence, StackPresence::Gone)) {
-            self.guard(&mut evaluation, progress.stack.as_ref(), holdings);
+            self.guard(&mut evaluation, progress.stack.as_ref(), holdings, allocator);
         }
         let least = self.least_number(progress.stack.as_ref());
         let wanted = evaluation.content.clone().map(|content| next(self.active(), least, content));
@@ -83,15 +83,23 @@ impl Controller {
         progress.planned = None;
         let mut attempt = Attempt { evaluation, wanted, holdings, rejected, planned_from: None };
         if self.must_wait(pass, attempt.wanted.as_ref(), attempt.holdings.as_deref()) {
-            let digests = [attempt.wanted.as_ref(), self.active()].map(|version| version.map(|it| &it.digest));
+            let versions = [attempt.wanted.as_ref(), self.active()];
+            let digests = versions.map(|version| version.map(|it| &it.digest));
             progress.is_postponed = digests[0] != digests[1];
-            return self.end_attempt(&mut attempt, progress);
+            self.pool_changes.has_just_postponed |=
+                matches!(versions, [Some(wanted), Some(active)] if !has_same_pools(&wanted.content, &active.content));
+            return self.end_attempt(&mut attempt, progress, allocator);
         }
         Step::Plan(Box::new(attempt))
     }
 
     /// Falls back to the previous stack if the API server has rejected a valid one.
-    pub(super) fn end_attempt(&mut self, attempt: &mut Attempt, progress: &mut Progress) -> Step {
+    pub(super) fn end_attempt(
+        &mut self,
+        attempt: &mut Attempt,
+        progress: &mut Progress,
+        allocator: &Allocator,
+    ) -> Step {
         let Attempt { mut evaluation, rejected, planned_from, .. } = mem::take(attempt);
         // A rejected stack was never active, so the next error must not fall back to it.
         if progress.applied.errors.is_empty() && planned_from.is_some() {
@@ -104,7 +112,7 @@ impl Controller {
             progress.applied.prune_failure = progress.applied.prune_failure.take().or(again.prune_failure);
             evaluation.errors.clone_from(&progress.applied.errors);
         } else if evaluation.errors.is_empty() && !progress.applied.errors.is_empty() {
-            return self.attempt(Pass::AsBefore, progress);
+            return self.attempt(Pass::AsBefore, progress, allocator);
         }
         self.context.client.measure(Measurement::Stale(!progress.applied.errors.is_empty()));
         progress.evaluation = Some(evaluation);
@@ -139,7 +147,7 @@ impl Controller {
         evaluation
     }
 
-    fn guard(&self, evaluation: &mut Evaluation, stack: Option<&Stack>, holdings: &Holdings) {
+    fn guard(&self, evaluation: &mut Evaluation, stack: Option<&Stack>, holdings: &Holdings, allocator: &Allocator) {
         let Context { setup, cache, .. } = &self.context;
         if setup.prediction == Some(Prediction::Approved) || stack.is_some_and(|stack| self.is_first_install(stack)) {
             return;
@@ -149,6 +157,7 @@ impl Controller {
             let speakers = evaluation.spec.as_ref().map(daemonset::settings).unwrap_or_default();
             let collected = self.collected_passwords();
             let new_passwords = BTreeSet::from_iter(password::changed(&collected, &evaluation.passwords).cloned());
+            let changed = evaluation.content.as_ref().filter(|wanted| *wanted != active);
             let situation = Situation {
                 password_versions: if new_passwords.is_empty() {
                     Vec::new()
@@ -156,6 +165,7 @@ impl Controller {
                     observe::password_versions(cache)
                 },
                 new_passwords,
+                successors: changed.map(|wanted| allocator.successors(active, wanted)).unwrap_or_default(),
                 held: self.stored_annex().held,
                 ..observe::situation(cache, &setup.namespace, &speakers, holdings)
             };
@@ -245,10 +255,10 @@ impl Controller {
     }
 
     /// Plans the children of the evaluated stack, or those of the last good one.
-    pub(super) fn plan(&mut self, attempt: &mut Attempt, progress: &mut Progress) -> Poll<Step> {
+    pub(super) fn plan(&mut self, attempt: &mut Attempt, progress: &mut Progress, allocator: &Allocator) -> Poll<Step> {
         if let Err(failure) = ready!(self.read_unwatched(progress.stack.is_some())) {
             progress.applied.fail(StepName::Membership, failure);
-            return Poll::Ready(self.end_attempt(attempt, progress));
+            return Poll::Ready(self.end_attempt(attempt, progress, allocator));
         }
         let stack = progress.stack.as_ref();
         let evaluated =
@@ -270,7 +280,7 @@ impl Controller {
                 Ok(is_granted) => has_node_rules = is_granted,
                 Err(failure) => {
                     progress.applied.fail(StepName::Speakers, failure);
-                    return Poll::Ready(self.end_attempt(attempt, progress));
+                    return Poll::Ready(self.end_attempt(attempt, progress, allocator));
                 }
             }
         }

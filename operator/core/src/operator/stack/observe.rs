@@ -2,8 +2,8 @@
 
 use super::cache::Cache;
 use crate::address::Holdings;
-use crate::cluster::Node;
 use crate::cluster::placement::{is_selected, takes_speaker};
+use crate::cluster::{Node, Progress};
 use crate::json;
 use crate::operator::watch::Watched;
 use crate::reach;
@@ -127,8 +127,15 @@ pub(crate) fn situation(cache: &Cache, namespace: &str, spec: &SpeakersSpec, hol
         if node.is_ready {
             situation.local_endpoints.extend_from_slice(&speaker.local_endpoints);
             situation.unasked.extend(&speaker.unasked);
+            let waiting =
+                speaker.sessions.iter().filter(|it| speaker.progress.get(&it.peer) == Some(&Progress::Waiting));
+            let addresses = waiting.filter_map(|it| Some((it.peer.clone(), it.address.as_ref()?.parse().ok()?)));
+            situation.waiting_routers.extend(addresses);
         }
     }
+
+    let Situation { nodes, waiting_routers, .. } = &mut situation;
+    waiting_routers.retain(|peer, _| nodes.iter().all(|node| node.sessions.get(peer) != Some(&Progress::Working)));
     situation
 }
 

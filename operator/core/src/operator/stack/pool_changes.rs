@@ -13,6 +13,8 @@ pub(super) struct PoolChanges {
     /// A change has arrived that no reconcile has read yet.
     pub(super) is_unread: bool,
     is_being_evaluated: bool,
+    /// The last reconcile has postponed other pools until the rest of their commit has arrived.
+    pub(super) has_just_postponed: bool,
 }
 
 impl PoolChanges {

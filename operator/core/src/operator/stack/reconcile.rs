@@ -7,6 +7,7 @@ use super::configure::{Attempt, Pass};
 use super::metallb::Trials;
 use super::report::Outcome;
 use super::{Context, Controller};
+use crate::address::Allocator;
 use crate::operator::output::{Measurement, Output};
 use crate::operator::watch::Watched;
 use crate::operator::{Prediction, client};
@@ -117,7 +118,8 @@ impl Controller {
         Some(Reconcile { step: Step::Define, progress, began: self.context.now.instant, span })
     }
 
-    pub(super) fn resume(&mut self, Reconcile { step, progress, .. }: &mut Reconcile) -> Poll<()> {
+    pub(super) fn resume(&mut self, reconcile: &mut Reconcile, allocator: &Allocator) -> Poll<()> {
+        let Reconcile { step, progress, .. } = reconcile;
         loop {
             *step = match step {
                 Step::Define => {
@@ -128,13 +130,13 @@ impl Controller {
                 Step::TryMetallb(trials) => {
                     ready!(self.try_metallb(trials)).map_or_else(|it| fail(progress, it), |()| Step::Evaluate)
                 }
-                Step::Evaluate => self.configure(progress),
-                Step::Plan(attempt) => ready!(self.plan(attempt, progress)),
+                Step::Evaluate => self.configure(progress, allocator),
+                Step::Plan(attempt) => ready!(self.plan(attempt, progress, allocator)),
                 Step::Apply(work, attempt) => {
                     let wanted = attempt.as_ref().and_then(|attempt| attempt.wanted.as_ref());
                     ready!(self.carry_out(work, wanted, progress));
                     match attempt {
-                        Some(attempt) => self.end_attempt(attempt, progress),
+                        Some(attempt) => self.end_attempt(attempt, progress, allocator),
                         None => self.conclude(progress),
                     }
                 }
@@ -218,7 +220,7 @@ impl Controller {
         is_served(applied) && cache.has_speaker_list && Kind::CONFIGURATION.into_iter().all(is_listed)
     }
 
-    fn configure(&mut self, progress: &mut Progress) -> Step {
+    fn configure(&mut self, progress: &mut Progress, allocator: &Allocator) -> Step {
         progress.has_seen_all = self.may_configure(&progress.applied);
         if !progress.has_seen_all {
             // A commit may have arrived while no operator was leading.
@@ -228,7 +230,7 @@ impl Controller {
         } else if progress.is_suspended() {
             self.follow_api_servers(progress)
         } else {
-            self.attempt(Pass::AsWritten, progress)
+            self.attempt(Pass::AsWritten, progress, allocator)
         }
     }
 

@@ -146,6 +146,25 @@ impl<'r> Comparison<'r> {
         lost.into_iter().map(loss).collect()
     }
 
+    /// The subnets and routers that reach an address, and would not reach its `successor`.
+    ///
+    /// A new layer-2 range outside the nodes' subnets may be the network's next one, so it counts as served there.
+    pub(crate) fn lost_by_renumbering(
+        &self,
+        [address, successor]: [IpAddr; 2],
+        holders: [&Holders<'_>; 2],
+    ) -> Vec<String> {
+        let (mut facts, [had, _]) = self.announcements(address, holders);
+        let all = self.new.announcement(successor, holders[1]);
+        let is_routed = all.ways.iter().any(|way| way.protocol() == Protocol::Bgp);
+        let was_on_link = had.outlets.iter().any(|outlet| outlet.via.is_on_link(address));
+        facts.has_no_off_subnet_client = was_on_link && (is_routed || self.old.nodes.reach.offers(successor));
+        let has = self.working(&all, successor, &facts);
+
+        let places = [Protocol::Layer2, Protocol::Bgp].into_iter().flat_map(|protocol| had.places(address, protocol));
+        places.filter(|(_, outlets)| !has.reaches(outlets)).map(|(place, _)| place).collect()
+    }
+
     /// Whether every node still announces an address to each subnet and router to which it did.
     pub(crate) fn keeps_paths(&self, address: IpAddr, [former, holders]: [&Holders<'_>; 2]) -> bool {
         let (had, has) = (self.old.announcement(address, former), self.new.announcement(address, holders));
@@ -225,9 +244,12 @@ impl<'r> Comparison<'r> {
         if let Some(pool) = new.pool(address).filter(|pool| pool.spec.advertise == Some(Advertise::None)) {
             return format!("pool {} has advertise: None", pool.name);
         }
-        let mut peers = loss.paths.iter().filter_map(|path| path.peer);
-        if let Some(peer) = peers.find(|peer| new.successors(peer).next().is_none()) {
-            return format!("peer {} is gone, and no other peer has that router", peer.name());
+        for peer in loss.paths.iter().filter_map(|path| path.peer) {
+            match new.successors(peer).next() {
+                None => return format!("peer {} is gone, and no other peer has that router", peer.name()),
+                Some(now) if !is_same_router(peer, now) => return format!("peer {} has another router", peer.name()),
+                Some(_) => {}
+            }
         }
         let (pool, is_total) = (new.pool(address).map_or("", |pool| &pool.name), loss.remaining.is_empty());
         let known = if is_total { BTreeSet::new() } else { old.why_no_path(address, former, loss.protocol) };
@@ -338,8 +360,10 @@ impl Outlet<'_> {
 /// A peer that keeps its name and its AS number renumbers its router. The staged rollout tries the new address on one node
 /// first.
 fn is_same_router(a: &Peer<'_>, b: &Peer<'_>) -> bool {
+    let are_numbers_certain = !a.may_have_other_asn && !b.may_have_other_asn;
     let (a, b) = (&a.resolved.config, &b.resolved.config);
-    (a.name == b.name && (a.peer_asn == b.peer_asn || a.has_same_router(b))) || (a.vrf == b.vrf && a.has_same_router(b))
+    let is_renumbered = a.name == b.name && a.peer_asn == b.peer_asn && are_numbers_certain;
+    is_renumbered || (a.has_same_router(b) && (a.name == b.name || a.vrf == b.vrf))
 }
 
 /// Subnets identify a segment. An interface without an address has only its name, which may differ between nodes during a

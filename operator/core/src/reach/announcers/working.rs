@@ -51,7 +51,7 @@ pub(super) struct AddressFacts {
     /// `None` unless the address has a `Local` Service.
     pod_nodes: Option<Rc<BTreeSet<String>>>,
     /// No client comes by ARP or NDP from outside the address's subnet.
-    has_no_off_subnet_client: bool,
+    pub(super) has_no_off_subnet_client: bool,
 }
 
 /// Why an outlet serves no client.

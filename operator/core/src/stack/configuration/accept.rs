@@ -174,6 +174,14 @@ pub fn digest_of_offered(content: &Content) -> String {
     super::active::digest(&Content { speaker_placement: None, ..without_draining(content) })
 }
 
+/// Whether two configurations offer the same pools, whatever drains in them.
+pub(crate) fn has_same_pools(one: &Content, other: &Content) -> bool {
+    let [one, other] = [one, other].map(|content| {
+        content.pools.iter().filter(|pool| !pool.spec.addresses.is_empty()).map(|pool| (&pool.name, &pool.spec))
+    });
+    one.eq(other)
+}
+
 fn without_draining(content: &Content) -> Content {
     // The revision of the passwords and the creation times of MetalLB's objects do not follow from the manifests either.
     let mut offered = Content { password_revision: 0, metallb: None, ..content.clone() };

@@ -25,7 +25,7 @@ use crds::condition::{self, ConditionType, Reason};
 use crds::configuration::{Content, SpeakerPlacement};
 use crds::speaker::LocalEndpoints;
 use crds::stack::{OnRemoval, Rollout};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 mod change;
@@ -57,6 +57,10 @@ pub struct Situation {
     pub local_endpoints: Vec<LocalEndpoints>,
     /// The addresses that are answered for off-subnet, and that no host has asked their present owner for.
     pub unasked: BTreeSet<IpAddr>,
+    /// The address that `onRemoval: Renumber` would give in place of each removed one.
+    pub successors: BTreeMap<IpAddr, IpAddr>,
+    /// The peers whose only established sessions wait for a staged rollout, each with the address that they connect to.
+    pub waiting_routers: BTreeMap<String, IpAddr>,
     /// The peers that the change gives another password.
     pub new_passwords: BTreeSet<String>,
     /// The versions of the objects that may hold those passwords, if there are any.
@@ -184,8 +188,9 @@ pub fn id(evaluation: &Evaluation, active: &Content) -> Option<String> {
 #[must_use]
 pub fn may_hold(active: &Content, wanted: &Content, placements: [SpeakerPlacement; 2]) -> bool {
     let takes_paths = |loss: &Loss| match loss {
-        Loss::Addresses { .. } | Loss::NodeAddresses(_) => wanted.on_removal == OnRemoval::Release,
-        Loss::SoonerRelease(policy) => *policy == OnRemoval::Release,
+        Loss::Addresses { .. } | Loss::NodeAddresses(_) | Loss::SoonerRelease(_) => {
+            wanted.on_removal != OnRemoval::Drain
+        }
         Loss::ApiServerPort(_) | Loss::NodeRules | Loss::Guard => false,
         Loss::Class
         | Loss::Announcement { .. }

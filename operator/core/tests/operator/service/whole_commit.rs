@@ -101,3 +101,34 @@ fn service_leaves_a_removed_range_only_if_no_host_has_ever_asked_for_its_address
         assert_eq!(cluster.addresses("api"), [address]);
     }
 }
+
+#[test]
+fn pick_is_taken_back_while_the_pools_of_its_commit_are_postponed() {
+    let mut cluster = running(lan());
+    cluster.put_service("old", &[]);
+    cluster.run(secs(40));
+    cluster.put_service("api", &[]);
+    cluster.run(millis(200));
+    assert_eq!(cluster.addresses("api"), ["192.0.2.2"]);
+
+    // The range has a holder, so its removal waits for the rest of the commit.
+    cluster.set_spec(json!({"pools": [{"name": "a", "addresses": [TEAM]}]}));
+    cluster.run(millis(500));
+    assert_eq!((cluster.addresses("old"), cluster.addresses("api")), (vec!["192.0.2.1".to_owned()], vec![]));
+    cluster.run(secs(3));
+    assert_eq!([cluster.addresses("old"), cluster.addresses("api")], [["192.0.2.1"], ["198.51.100.0"]]);
+}
+
+#[test]
+fn later_picks_close_the_gap_of_one_that_moves_to_another_pool() {
+    let mut cluster = running(lan());
+    cluster.put_service("a", &[]);
+    for name in ["b", "c"] {
+        let metadata = json!({"annotations": {"lbstack.dev/address-pool": "a"}});
+        cluster.put(service(name), json!({"metadata": metadata, "spec": {"type": "LoadBalancer", "ipFamilies": ["IPv4"]}}));
+    }
+    cluster.run(secs(1));
+    cluster.set_spec(with_team());
+    cluster.run(secs(1));
+    assert_eq!(["a", "b", "c"].map(|name| cluster.addresses(name)), [["198.51.100.0"], ["192.0.2.1"], ["192.0.2.2"]]);
+}

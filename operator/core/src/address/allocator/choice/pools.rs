@@ -125,8 +125,8 @@ impl Chooser<'_> {
         })
     }
 
-    /// Whether lbstack has just picked an address that it would not pick from the pools as they are now. Another free
-    /// address of the same pool is no reason to move, and a removed address drains if there is no other.
+    /// Whether lbstack has just picked an address that it would not pick from the pools as they are now. A removed
+    /// address drains if there is no other.
     pub(super) fn is_outdated_pick(&self, address: IpAddr, request: &Request) -> bool {
         if self.picks_again_since.is_none_or(|since| !self.registry.is_new_pick(address, since)) {
             return false;
@@ -141,6 +141,9 @@ impl Chooser<'_> {
         if self.usable(pool).is_err() || pool.reserved.contains_key(&address) || self.reserved(pool, family).is_some() {
             return true;
         }
+        if self.has_earlier_unused(pool, address) {
+            return true;
+        }
         if !request.pools.is_empty() {
             return false;
         }
@@ -150,6 +153,17 @@ impl Chooser<'_> {
             offering.is_some_and(|its| its.rank() < pool.rank() || its.reserved.contains_key(&other.address))
         };
         !pool.auto_assign || self.of_any_pool(family).is_ok_and(is_better)
+    }
+
+    /// Whether `pool` would offer an unused address that precedes this one in the order of its ranges.
+    fn has_earlier_unused(&self, pool: &Pool, address: IpAddr) -> bool {
+        let family = Family::of(address);
+        let position = |address| (pool.offered(family).position(|span| span.contains(address)), address);
+        self.offer(pool, family).is_some_and(|other| {
+            let is_unused = self.registry.addresses.ledger.since(other).is_none()
+                && self.registry.addresses.holders_of(other).is_empty();
+            is_unused && !self.is_last_resort(other) && position(other) < position(address)
+        })
     }
 
     /// Whether no Service holds `address`, but one requests it or a foreign host answered for it.

@@ -64,7 +64,9 @@ impl<'a> Change<'a> {
         cluster: Surroundings<'a>,
         earlier: Option<&'a HeldChange>,
     ) -> Self {
-        Self { active, wanted, old: Reach::new(active), new: Reach::new(wanted), cluster, earlier }
+        let new = Reach::new(wanted);
+        let old = Reach::new(active).with_waiting_routers(&cluster.situation.waiting_routers, &new);
+        Self { active, wanted, old, new, cluster, earlier }
     }
 
     pub(super) fn outcomes(&self) -> Outcomes {
@@ -201,6 +203,16 @@ impl<'a> Change<'a> {
                 let cause = comparison.cause(address, [&former, &holders], loss);
                 withdrawn.add(cause, (address, services), loss.place.clone());
                 add_stake(loss.stake(address));
+            }
+
+            if let Some(&successor) = self.cluster.situation.successors.get(&address) {
+                let pool = self.new.pool(successor).map_or("", |pool| &pool.name);
+                let cause =
+                    format!("spec.onRemoval is Renumber, and a new address of pool {pool} would not be served there");
+                for place in comparison.lost_by_renumbering([address, successor], [&former, &holders]) {
+                    withdrawn.add(cause.clone(), (address, services), place.clone());
+                    add_stake(Stake { address, place, node: None });
+                }
             }
 
             for (router, peer) in comparison.unstaged_routers(address, [&former, &holders]) {
