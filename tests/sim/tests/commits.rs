@@ -386,6 +386,7 @@ mod rules {
     #[ignore = "make scenarios"]
     fn history_has_the_outage_of_an_approved_class() {
         expect(&[], "", &[&[LAN, APP], &[r#"loadBalancerClass="other""#], &["approve"], &["leader-dies:0"]]);
+        expect(&[], "", &[&[LAN, APP], &[r#"loadBalancerClass="other""#], &["approve", "leader-dies:3"]]);
     }
 
     #[test]
@@ -415,6 +416,34 @@ mod rules {
     fn service_waits_for_pools_that_are_postponed() {
         let steps: [&[&str]; 2] = [&[LAN, "requireApproval=true"], &[TEAM_POOL, TEAM_APP, "order:713"]];
         assert!(expect(&[], "", &steps).excuses.is_empty());
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn service_waits_for_pools_whose_approval_needs_another_object() {
+        let install = [LAN, "l2Advertisements.all={}", "requireApproval=true"];
+        let moved = r#"pools.lan.addresses=["192.168.33.220-192.168.33.229"]"#;
+        let steps: [&[&str]; 3] = [&install, &[moved], &["l2Advertisements.more={}", APP, "approve"]];
+        assert!(expect(&[], "objects", &steps).excuses.is_empty());
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn node_outside_the_last_pools_subnet_calls_nobody_dead() {
+        expect(&[], "nodes:3 dmz:ab", &[&[DMZ, LAN, r#"services.app={"pods":"b"}"#], &["pools.lan=null"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn history_has_the_outage_of_a_move_as_the_leader_died() {
+        let app = r#"services.app={"pods":"a","pool":"dmz"}"#;
+        let install = [
+            LAN,
+            DMZ,
+            r#"l2Advertisements.dmz={"ipAddressPools":["dmz"],"serviceSelectors":[{"matchLabels":{"a":"b"}}]}"#,
+            app,
+        ];
+        expect(&[], "", &[&install, &[r#"services.app.pool="lan""#], &["revert", "leader-dies:2"]]);
     }
 
     #[test]

@@ -122,10 +122,12 @@ impl Observation {
     }
 
     /// Adds a Service of a class that lbstack no longer serves, and whose status no other controller has written since.
+    /// Its conditions have been removed, so it counts as having worked.
     pub fn add_disowned(&mut self, key: &ServiceKey) {
         let message = "the stack's loadBalancerClass no longer selected it".to_owned();
         let failure = Problem { reason: "OtherClass".to_owned(), message, since: None };
-        self.services.insert(key.clone(), Service { failure: Some(Box::new(failure)), ..Service::default() });
+        let (failure, announced_at) = (Some(Box::new(failure)), Some(Timestamp::UNIX_EPOCH));
+        self.services.insert(key.clone(), Service { failure, announced_at, ..Service::default() });
     }
 }
 

@@ -368,7 +368,9 @@ fn liveness(
     let states: Vec<_> = states.filter_map(|(segment, state)| Some((segment, state?))).collect();
     let is = |wanted: fn(&State) -> bool| states.iter().any(|(_, state)| wanted(state));
     let alive = is(|state| matches!(state, State::Alive | State::Suspect));
-    if is(|state| *state == State::Lost) && !alive {
+    // The member no longer has to send heartbeats on this node's segments, so its silence there says nothing.
+    let is_elsewhere = !read.record.confirmed_on.is_empty() && read.record.confirmed_on.is_disjoint(own);
+    if is(|state| *state == State::Lost) && !alive && !(is_elsewhere && member.is_up()) {
         return Liveness::Lost;
     }
     if !member.is_up() && !alive {
@@ -383,8 +385,6 @@ fn liveness(
     if alive || states.is_empty() || elsewhere {
         return Liveness::Alive { cut };
     }
-    // The member was declared dead on a segment where it no longer has to send heartbeats.
-    let is_elsewhere = !read.record.confirmed_on.is_empty() && read.record.confirmed_on.is_disjoint(own);
     match (cut.is_empty(), is_elsewhere) {
         (true, _) => Liveness::Unreachable,
         (false, true) => Liveness::Alive { cut },

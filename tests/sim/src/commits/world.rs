@@ -45,6 +45,8 @@ pub(super) struct World {
     /// `None` until the Lease is free.
     leader: Option<Leader>,
     leader_wakes_at: Instant,
+    /// The last renewal of the Lease by a leader that has died.
+    unwatched_since: Option<Timestamp>,
     writes_until_death: Option<u32>,
     last_write: Instant,
 }
@@ -82,6 +84,7 @@ impl World {
             pod_owner: serde_json::Value::Null,
             leader: None,
             leader_wakes_at: now,
+            unwatched_since: None,
             writes_until_death: None,
             last_write: now,
         };
@@ -162,6 +165,7 @@ impl World {
         trace!(self.network, "the leader dies");
         self.network.shape.defect.inspect(|defect| defect.handle_leader_death(&mut self.store));
         (self.leader, self.writes_until_death) = (None, None);
+        self.unwatched_since = Some(self.now().wall);
         self.leader_wakes_at = self.network.now + LEASE_DURATION;
     }
 
@@ -260,7 +264,8 @@ impl World {
 
     fn run_leader(&mut self) {
         let now = self.now();
-        let leader = self.leader.get_or_insert_with(|| Leader::start(Setup::new(NAMESPACE), now));
+        let setup = || Setup { unwatched_since: self.unwatched_since, ..Setup::new(NAMESPACE) };
+        let leader = self.leader.get_or_insert_with(|| Leader::start(setup(), now));
         let version = self.store.version();
         let is_busy = leader.step(&mut self.store, now);
         self.leader_wakes_at = if is_busy { now.instant + REQUEST_TIME } else { leader.poll_timeout() };

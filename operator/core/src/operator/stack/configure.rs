@@ -86,8 +86,9 @@ impl Controller {
             let versions = [attempt.wanted.as_ref(), self.active()];
             let digests = versions.map(|version| version.map(|it| &it.digest));
             progress.is_postponed = digests[0] != digests[1];
-            self.pool_changes.has_just_postponed |=
-                matches!(versions, [Some(wanted), Some(active)] if !has_same_pools(&wanted.content, &active.content));
+            if matches!(versions, [Some(wanted), Some(active)] if !has_same_pools(&wanted.content, &active.content)) {
+                self.pool_changes.postpone();
+            }
             return self.end_attempt(&mut attempt, progress, allocator);
         }
         Step::Plan(Box::new(attempt))

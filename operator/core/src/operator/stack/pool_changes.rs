@@ -27,6 +27,11 @@ impl PoolChanges {
         self.is_being_evaluated |= mem::take(&mut self.is_unread);
     }
 
+    /// Keeps other pools pending, even if the change of another kind has ended their hold.
+    pub(super) const fn postpone(&mut self) {
+        (self.is_being_evaluated, self.has_just_postponed) = (true, true);
+    }
+
     /// A failed write ends the evaluation too, because the active pools must keep serving while the API server refuses it.
     pub(super) const fn end_evaluation(&mut self) {
         self.is_being_evaluated = false;

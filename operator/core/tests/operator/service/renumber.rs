@@ -5,6 +5,8 @@ use super::*;
 #[test]
 fn an_old_address_is_removed_on_time_after_a_change_of_leader() {
     let mut cluster = allocated_by_stack(json!({"onRemoval": "Renumber", "drainFor": "60s"}));
+    // A younger address that no node has announced would just be picked again.
+    cluster.run(secs(31));
     cluster.edit(STACK, |stack| stack["spec"]["pools"][0]["addresses"] = json!(["198.51.100.0/29"]));
     cluster.run(secs(3));
     assert_eq!(cluster.addresses("a"), ["198.51.100.0", "192.0.2.0"]);

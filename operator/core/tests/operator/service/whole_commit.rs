@@ -104,15 +104,19 @@ fn service_leaves_a_removed_range_only_if_no_host_has_ever_asked_for_its_address
 
 #[test]
 fn pick_is_taken_back_while_the_pools_of_its_commit_are_postponed() {
-    let mut cluster = running(lan());
+    let guarded = |mut spec: Value| {
+        spec["requireApproval"] = json!(true);
+        spec
+    };
+    let mut cluster = running(guarded(lan()));
     cluster.put_service("old", &[]);
     cluster.run(secs(40));
     cluster.put_service("api", &[]);
     cluster.run(millis(200));
     assert_eq!(cluster.addresses("api"), ["192.0.2.2"]);
 
-    // The range has a holder, so its removal waits for the rest of the commit.
-    cluster.set_spec(json!({"pools": [{"name": "a", "addresses": [TEAM]}]}));
+    // With `requireApproval`, a change of the pools waits for the rest of its commit.
+    cluster.set_spec(guarded(with_team()));
     cluster.run(millis(500));
     assert_eq!((cluster.addresses("old"), cluster.addresses("api")), (vec!["192.0.2.1".to_owned()], vec![]));
     cluster.run(secs(3));
@@ -125,7 +129,10 @@ fn later_picks_close_the_gap_of_one_that_moves_to_another_pool() {
     cluster.put_service("a", &[]);
     for name in ["b", "c"] {
         let metadata = json!({"annotations": {"lbstack.dev/address-pool": "a"}});
-        cluster.put(service(name), json!({"metadata": metadata, "spec": {"type": "LoadBalancer", "ipFamilies": ["IPv4"]}}));
+        cluster.put(
+            service(name),
+            json!({"metadata": metadata, "spec": {"type": "LoadBalancer", "ipFamilies": ["IPv4"]}}),
+        );
     }
     cluster.run(secs(1));
     cluster.set_spec(with_team());

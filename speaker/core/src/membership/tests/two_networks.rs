@@ -68,6 +68,18 @@ fn node_that_moves_to_another_segment_does_not_stay_dead_on_the_old_one() {
     assert!(matches!(network.liveness(0, 2), Some(Liveness::Alive { .. })), "{:?}", network.liveness(0, 2));
 }
 
+#[test]
+fn node_that_is_left_alone_on_a_segment_loses_nobody() {
+    let mut network = Network::of(3);
+    (0..2).for_each(|node| announce_on(&mut network, node, &[the_segment(), services()]));
+    network.run_for(JOINED);
+    (0..2).for_each(|node| announce_on(&mut network, node, &[services()]));
+    network.run_for(JOINED);
+    for node in 0..2 {
+        assert!(matches!(network.liveness(2, node), Some(Liveness::Alive { .. })), "{:?}", network.liveness(2, node));
+    }
+}
+
 /// Nodes with a network of their own addresses, and a second one on which alone addresses are announced.
 fn of_two_networks(nodes: usize) -> Network {
     let mut network = Network::of(nodes);
