@@ -151,6 +151,7 @@ crds: ## Generate the CRDs and their reference page, copy them to kustomize/ and
 	@$(BUILD) --quiet --bin crdgen
 	@target/debug/crdgen crds/yaml
 	@target/debug/crdgen --markdown > docs/reference/crds.md
+	@target/debug/crdgen --metallb-policy > kustomize/operator/metallb-policy.yaml
 	@cp crds/yaml/*.yaml kustomize/crds/
 	@cp crds/yaml/loadbalancerstacks.lbstack.dev.yaml kustomize/base/
 	@target/debug/crdgen --stack-json | charts/refresh charts/lbstack /dev/stdin

@@ -6,7 +6,7 @@ metadata:
   name: lb
   namespace: flux-system
 spec:
-  interval: 1m # Also how often Flux checks the stack.
+  interval: 30s # Also how often Flux checks the stack.
   retryInterval: 15s
   timeout: 6m # Keep it longer than the HelmRelease's timeout.
   path: ./infra/lb
@@ -31,7 +31,7 @@ spec:
       current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') && status.conditions.all(c, c.type != 'Reconciling')
       failed: >-
         has(status.lastReadyGeneration) && status.lastReadyGeneration == metadata.generation
-        && (status.conditions.exists(c, c.reason == 'ProgressDeadlineExceeded')
+        && (status.conditions.exists(c, c.reason == 'ProgressDeadlineExceeded' || c.type == 'ObjectsValid')
         || status.conditions.exists(c, c.type == 'Ready' && c.status == 'False') && status.conditions.all(c, c.type != 'Reconciling'))
   patches:
     - target: {kind: HelmRelease, name: lbstack}

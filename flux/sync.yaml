@@ -7,7 +7,7 @@ metadata:
   name: lb
   namespace: flux-system
 spec:
-  interval: 1m # Also how often Flux checks the stack.
+  interval: 30s # Also how often Flux checks the stack.
   retryInterval: 15s
   timeout: 3m
   path: ./infra/lb
@@ -19,6 +19,6 @@ spec:
       kind: LoadBalancerStack
       current: status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') && status.conditions.all(c, c.type != 'Reconciling')
       failed: >-
-        status.conditions.exists(c, c.reason == 'ProgressDeadlineExceeded')
+        status.conditions.exists(c, c.reason == 'ProgressDeadlineExceeded' || c.type == 'ObjectsValid')
         || status.conditions.exists(c, c.type == 'Ready' && c.status == 'False') && status.conditions.all(c, c.type != 'Reconciling')
   sourceRef: {kind: GitRepository, name: flux-system}

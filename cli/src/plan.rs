@@ -65,13 +65,15 @@ pub(crate) fn plans(options: &Options) -> anyhow::Result<Vec<Plan>> {
         world.add_unmanaged(old, new);
     }
     let unread = changes.iter().flat_map(|it| &it.files).find(|it| it.assessment == Assessment::Unverified(Fix::Input));
-    let fix = unread.map_or_else(|| "pass --path DIR".to_owned(), |it| format!("{}: {}", it.place, it.reason));
+    let unserved = changes.iter().find_map(|change| change.new.metallb_without_stack());
+    let fix = unread.map(|it| format!("{}: {}", it.place, it.reason)).or(unserved.map(|finding| finding.to_string()));
+    let fix = fix.unwrap_or_else(|| "pass --path DIR".to_owned());
     changes.retain(|ClusterChange { old, new, .. }| {
         !old.objects.is_empty() || !new.objects.is_empty() || new.has_errors()
     });
     ensure!(
         !changes.is_empty(),
-        "found no LoadBalancerStack, IPAddressPool or HelmRelease of lbstack in {base} or {head}; {fix}"
+        "found no LoadBalancerStack, IPAddressPool or chart value `stack` of lbstack in {base} or {head}; {fix}"
     );
     let blank = || Plan { base: base.to_string(), head: head.to_string(), ..Plan::default() };
     let (mut plans, mut schemas) = (Vec::new(), Schemas::new());

@@ -437,3 +437,62 @@ fn metallbs_network_policy_and_metrics_secrets_name_their_counterparts() {
     let off = warnings("networkpolicies: {enabled: false, defaultDeny: false, apiPort: 6443}");
     assert!(!off.contains("networkpolicies"), "{off}");
 }
+
+#[test]
+fn legacy_configuration_that_metallb_refuses_is_an_error_that_quotes_no_password() {
+    for (entry, words) in [
+        ("peers: [{peer-address: 192.0.2.1, pasword: hidden-word}]", "did you mean password?"),
+        ("address-pools: [{name: a, protocol: l2, addresses: [192.0.2.96/28]}]", "write layer2 or bgp"),
+        ("address-pools: [{name: a, protocol: bgp, auto-asign: false}]", "did you mean auto-assign?"),
+        ("address-pools: [{name: a, protocol: layer2, bgp-advertisements: [{localpref: 5}]}]", "remove them"),
+        ("address-pools: [{name: a, protocol: bgp, bgp-advertisements: {localpref: 5}}]", "must be a list"),
+    ] {
+        let run = convert(&format!("speaker: {{}}\nconfigInline: |\n  {entry}\n"));
+        assert!(run.code != 0 && run.stderr.contains(words) && !run.stderr.contains("hidden-word"), "{}", run.stderr);
+    }
+}
+
+const NODE: &str = "---\napiVersion: v1\nkind: Node\nmetadata: {name: a}\n\
+                    status: {addresses: [{type: InternalIP, address: 192.0.2.10}]}\n";
+
+fn converted_spec(input: &str) -> Value {
+    let run = convert(input);
+    assert_eq!((run.code, run.stderr.as_str()), (0, ""));
+    serde_yaml::from_str::<Value>(&run.stdout).unwrap()["spec"].take()
+}
+
+#[test]
+fn metallb_pool_allows_a_nodes_address_only_from_an_entry_of_its_own() {
+    let allows = |entry| {
+        converted_spec(&(POOL.replace("192.0.2.16/28", entry) + NODE))["pools"][0]["allowNodeAddresses"] == true
+    };
+    assert_eq!(["192.0.2.10/32", "192.0.2.10-192.0.2.10", "192.0.2.11/32"].map(allows), [true, true, false]);
+}
+
+#[test]
+fn default_install_of_metallb_with_prepending_converts_without_a_warning() {
+    let objects = "---
+apiVersion: metallb.io/v1beta1
+kind: BGPAdvertisement
+metadata: {name: backup}
+spec: {asPathPrepend: 3}
+---
+apiVersion: metallb.io/v1beta2
+kind: BGPPeer
+metadata: {name: router}
+spec: {myASN: 64500, peerASN: 64501, peerAddress: 192.0.2.1}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: speaker}
+spec:
+  template:
+    spec:
+      containers: [{name: speaker, image: metallb/speaker, args: [--health-probe-port=17472]}]
+      tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}]
+";
+    let input = format!("{POOL}{objects}{NODE}");
+    assert_eq!(converted_spec(&input)["bgpAdvertisements"][0]["asPathPrepend"], 3);
+    let distant = convert(&input.replace("peerAddress: 192.0.2.1", "peerAddress: 198.51.100.1"));
+    assert!(distant.stderr.contains("ebgpMultiHop"), "{}", distant.stderr);
+}

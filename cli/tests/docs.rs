@@ -8,6 +8,8 @@ mod form;
 mod log_format;
 #[path = "docs/modules.rs"]
 mod modules;
+#[path = "docs/recipe.rs"]
+mod recipe;
 #[path = "docs/reference.rs"]
 mod reference;
 #[path = "support/files.rs"]

@@ -40,7 +40,8 @@ fn a_misspelt_field_is_found_by_its_path() {
 
 #[test]
 fn a_stack_to_copy_is_in_the_namespace_of_the_operator_and_there_is_one_in_each_file() {
-    for (file, _) in documents(&["examples"]).into_iter().filter(|(_, object)| text(object, "/kind") != "ClusterRole") {
+    let is_access = |object: &Value| ["ClusterRole", "FlowSchema"].contains(&text(object, "/kind"));
+    for (file, _) in documents(&["examples"]).into_iter().filter(|(_, object)| !is_access(object)) {
         let stacks: Vec<_> = read(&file).into_iter().filter(|o| text(o, "/kind") == "LoadBalancerStack").collect();
         assert_eq!(stacks.len(), 1, "{}", file.display());
         assert_eq!(text(&stacks[0], "/metadata/namespace"), "lbstack-system", "{}", file.display());

@@ -174,6 +174,9 @@ reasons! {
     MetalLBObjectInvalid = "MetalLBObjectInvalid", Warning,
         "a metallb.io object is invalid, so its last valid version stays active, if it had one",
         "correct the field that the message names";
+    MetalLBPartIgnored = "MetalLBPartIgnored", Warning,
+        "a metallb.io object has an unsupported field, or names a missing pool or peer",
+        "remove or correct that part";
     MetalLBObjectMissing = "MetalLBObjectMissing", Warning,
         "metallb.io objects were deleted together with their CRDs, and stay active",
         "apply them again, or commit the ID in the message as spec.approved to remove them";

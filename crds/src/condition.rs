@@ -46,6 +46,8 @@ string_enum! {
         CRDsCurrent = "CRDsCurrent",
         /// The user's configuration is valid and active. If it is False, the previous one stays active.
         ConfigurationValid = "ConfigurationValid",
+        /// It is False while a separate object is invalid, and absent otherwise.
+        ObjectsValid = "ObjectsValid",
         /// Every Ready node that should have a speaker has a ready one. Otherwise the message says why pods do not
         /// start.
         SpeakersReady = "SpeakersReady",

@@ -37,8 +37,8 @@ pub const KINDS: [Kind; 6] = [
         name: "BGPAdvertisement",
         plural: "bgpadvertisements",
         versions: &["v1beta1"],
-        fields: "aggregationLength aggregationLengthV6 communities ipAddressPoolSelectors ipAddressPools localPref \
-                 nodeSelectors peers serviceSelectors",
+        fields: "aggregationLength aggregationLengthV6 asPathPrepend communities ipAddressPoolSelectors ipAddressPools \
+                 localPref nodeSelectors peers serviceSelectors",
     },
     Kind {
         name: "BGPPeer",

@@ -7,6 +7,8 @@ resources:
   - namespace.yaml
   - operator-rbac.yaml
   - operator-policy.yaml
+  - derived-policy.yaml
+  - metallb-policy.yaml
   - speaker-rbac.yaml
   - speaker-policy.yaml
   - operator.yaml

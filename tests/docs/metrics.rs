@@ -29,5 +29,6 @@ fn row(family: &str) -> [String; 4] {
         "info" => "_info",
         _ => "",
     };
-    [format!("`{name}{suffix}`"), kind.to_owned(), labels.join(", "), help.trim_end_matches('.').to_owned()]
+    let labels = if labels.is_empty() { String::new() } else { format!("`{{{}}}`", labels.join(",")) };
+    [format!("`{name}{suffix}`"), kind.to_owned(), labels, help.trim_end_matches('.').to_owned()]
 }

@@ -47,6 +47,7 @@ const CHECKS: &[Check] = &[
     control_plane::dependents,
     metallb::allocator,
     metallb::ignored_objects,
+    metallb::bgp_daemon,
     k3s::servicelb,
     cilium::allocator,
     calico::allocator,

@@ -47,12 +47,15 @@ pub(super) struct Draft {
     pools: Vec<Pool>,
     /// Advertisements whose source selects all pools of its product, present and future.
     for_all_pools: BTreeSet<(&'static str, String)>,
+    /// The addresses of the Nodes in the input.
+    pub(super) node_addresses: BTreeSet<IpAddr>,
     pub(super) notes: Notes,
 }
 
 impl Draft {
     pub(super) fn new(notes: &Notes) -> Self {
-        Self { spec: json!({}), pools: Vec::new(), for_all_pools: BTreeSet::new(), notes: notes.clone() }
+        let (pools, for_all_pools, node_addresses) = Default::default();
+        Self { spec: json!({}), pools, for_all_pools, node_addresses, notes: notes.clone() }
     }
 
     /// Adds a pool and returns its name in the stack, or `None` if it has no addresses of its own.

@@ -32,6 +32,10 @@ struct Pool<'a> {
 
 pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     let all = |kind| of_kind(objects, GROUP, kind);
+    for node in of_kind(objects, "", "Node") {
+        draft.node_addresses.extend(operator_core::cluster::Node::read(&node.document.value).addresses());
+    }
+
     let mut pools = Vec::new();
     for object in all("IPAddressPool") {
         pools.extend(parts::pool(object.name(), &object.spec(), draft).map(|name| Pool { object, name }));
@@ -47,7 +51,8 @@ pub(super) fn convert(objects: &[Object], draft: &mut Draft) {
     }
     let mut peers = BTreeMap::new();
     for object in all("BGPPeer") {
-        peers.insert(object.name(), draft.add_peer(object.name(), parts::peer(&object.spec())));
+        let fields = parts::peer(&object.spec(), draft);
+        peers.insert(object.name(), draft.add_peer(object.name(), fields));
     }
     for object in all("L2Advertisement") {
         advertise(object, (Protocol::Layer2, l2_advertisement(&object.spec())), &pools, draft);

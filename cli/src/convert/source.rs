@@ -313,6 +313,14 @@ impl<'a> Field<'a> {
         self.object.notes.error(format!("{}: {message}", self.describe()));
     }
 
+    /// Reports an error at the position of a path below this field, which then counts as read. It quotes no key or value.
+    pub(super) fn error_below(&self, path: &str, message: &str) {
+        self.skip();
+        let path = [self.path.as_str(), path].join(".");
+        let place = self.object.document.place_of(path.trim_matches('.'));
+        self.object.notes.error(format!("{place}: {}: {message}", self.object.title));
+    }
+
     /// Warns that the stack lacks a restriction of the old product.
     pub(super) fn warn_of_more(&self, restriction: &str, fix: &str) {
         self.warn(&notes::announces_more(restriction, fix));

@@ -1,4 +1,5 @@
-//! Writes the files with which Flux installs lbstack into the user's repository. They are those of `flux/helm`.
+//! Writes the files with which Flux installs lbstack into the user's repository. They are those of `flux/helm`
+//! and `flux/settled`.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -21,6 +22,8 @@ use crate::repository::validate;
 /// The path that the Flux Kustomization of the first cluster applies, below the root of the repository.
 const DIRECTORY: &str = "infra/lb";
 const SYNC: &str = include_str!("../../../flux/sync-helm.yaml");
+const SETTLED_SYNC: &str = include_str!("../../../flux/settled/sync.yaml");
+const SETTLED: &str = include_str!("../../../flux/settled/kustomization.yaml");
 const KUSTOMIZATION: &str = include_str!("../../../flux/helm/kustomization.yaml");
 const REFERENCES: &str = include_str!("../../../flux/helm/references.yaml");
 const RELEASE: &str = include_str!("../../../flux/helm/release.yaml");
@@ -91,7 +94,8 @@ pub(crate) fn write(
         (directory.join("release.yaml"), release(&placed(&example_release(proposal)), options)),
         (directory.join("references.yaml"), REFERENCES.to_owned()),
         (directory.join("kustomization.yaml"), placed(KUSTOMIZATION)),
-        (absolute(cluster).join("lb.yaml"), placed(SYNC)),
+        (directory.join("settled/kustomization.yaml"), SETTLED.to_owned()),
+        (absolute(cluster).join("lb.yaml"), placed(&[SYNC, SETTLED_SYNC].join("---\n"))),
     ];
 
     // The new kustomization would omit any other file of its directory, and Flux would prune that file's objects.
@@ -102,7 +106,7 @@ pub(crate) fn write(
         bail!("{} exists, so nothing was written; edit that install, or move the file away", name_of(&path));
     }
 
-    fs::create_dir_all(&directory).with_context(|| format!("cannot create {}", name_of(&directory)))?;
+    fs::create_dir_all(directory.join("settled")).with_context(|| format!("cannot create {}", name_of(&directory)))?;
     for (path, text) in &files {
         File::create_new(path)
             .and_then(|mut file| file.write_all(text.as_bytes()))

@@ -21,6 +21,8 @@ const FILES: &[(&str, &str)] = &files![
     "operator/namespace.yaml",
     "operator/operator-rbac.yaml",
     "operator/operator-policy.yaml",
+    "operator/derived-policy.yaml",
+    "operator/metallb-policy.yaml",
     "operator/speaker-rbac.yaml",
     "operator/speaker-policy.yaml",
     "operator/operator.yaml",

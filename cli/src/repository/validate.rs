@@ -57,13 +57,18 @@ pub(crate) fn paths(paths: &[PathBuf], vars: &VarArgs, namespace: Option<&str>) 
     // Where Flux applies the files, a variable may come from a Secret that only the cluster can read.
     let needs_variables = !roots.iter().any(|root| root.is_applied);
     let (mut schemas, mut report) = (Schemas::new(), Report { valid: false, objects: 0, services: 0, findings });
-    let mut clusters = Vec::new();
+    let (mut clusters, mut unserved) = (Vec::new(), Vec::new());
     for (stack, contents) in by_cluster(&roots, &omitted) {
         let desired = check_cluster(contents, namespace, &mut schemas);
         report.objects += desired.objects.len();
         report.services += desired.services.values().filter(|it| it.facts.load_balancer).count();
         report.findings.extend(desired.findings.iter().cloned().chain(app_findings(&desired, needs_variables)));
+        unserved.extend(desired.metallb_without_stack());
         clusters.extend(stack.map(|stack| (stack, desired)));
+    }
+    // Beside a cluster with a stack, the objects may be those of another cluster that still runs MetalLB.
+    if report.objects == 0 {
+        report.findings.append(&mut unserved);
     }
     report.findings.extend(overlap::warnings(&clusters));
     report.findings.sort();

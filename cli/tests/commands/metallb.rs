@@ -38,6 +38,42 @@ fn object_without_the_switch_gets_the_line_that_turns_it_on() {
     clone.run("plan --offline").expect(3, &words[..3]);
 }
 
+/// The files of `flux/metallb`, with these values in place of theirs.
+fn documented_layout(values: &str) -> Checkout {
+    let text = |name: &str| read(repository().join("flux/metallb").join(name));
+    Checkout::with(&[
+        ("clusters/home/lb.yaml", &text("lb.yaml")),
+        (
+            "metallb-system/release.yaml",
+            &text("metallb-system/release.yaml").replace("stack: {metallbObjects: true}", values),
+        ),
+        ("metallb-config/config.yaml", &text("metallb-config/config.yaml")),
+        ("lb-settled/kustomization.yaml", &text("lb-settled/kustomization.yaml")),
+    ])
+}
+
+#[test]
+fn documented_layout_is_valid_without_a_warning() {
+    let clone = documented_layout("stack: {metallbObjects: true}");
+    clone.run("validate .").expect(0, &["Valid: 5 lbstack objects"]).hides("warning");
+    let config = read(clone.0.path().join("metallb-config/config.yaml"));
+    clone.write("metallb-config/config.yaml", &config.replace("localPref: 100", "asPathPrepend: 3"));
+    clone.run("plan --offline").expect(0, &["Safe", "asPathPrepend"]).hides("TTL");
+}
+
+#[test]
+fn helm_release_without_the_switch_gets_the_line_that_turns_it_on() {
+    for (values, codes) in [("{}", [1, 1]), ("stack: {profile: Recommended}", [0, 3])] {
+        let clone = documented_layout(values);
+        let config = read(clone.0.path().join("metallb-config/config.yaml"));
+        clone.write("metallb-config/config.yaml", &config.replace("/24", "/23"));
+        clone.run("validate .").expect(codes[0], &["metallbObjects: true"]);
+        clone.run("plan --offline").expect(codes[1], &["metallbObjects: true"]);
+    }
+    let alone = Checkout::with(&[("config.yaml", &fixture("recipe/config.yaml"))]);
+    alone.run("validate .").expect(1, &["stack: {metallbObjects: true}"]);
+}
+
 #[test]
 fn bad_object_is_reported_at_its_line() {
     for (right, wrong, words) in [
@@ -82,6 +118,7 @@ fn convert_lists_what_else_refers_to_metallb() {
         0,
         &[
             "spec.dependsOn[0]: waits for metallb--metallb-system",
+            "readyExpr: has(dep.status.lastAppliedRevision)",
             "spec.healthChecks[0]: checks MetalLB's Deployment metallb-controller",
             "PrometheusRule load-balancer: reads metallb_bgp_session_up",
         ],

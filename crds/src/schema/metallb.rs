@@ -1,7 +1,7 @@
 //! Generates the CRDs of MetalLB's kinds from lbstack's own, for a cluster that lacks them.
 //!
-//! They have MetalLB's fields, versions and defaults, and none of lbstack's rules. They thus accept whatever MetalLB's
-//! accept, and the operator reports a bad object in the same way under both.
+//! They have MetalLB's fields, versions and defaults, and none of lbstack's rules. An admission policy applies those rules, so
+//! that a bad object is refused in the same way under these CRDs and under MetalLB's own.
 
 use super::path::at;
 use super::{defaults, derived, tidy};

@@ -19,6 +19,7 @@ use std::time::Duration;
 use crds::announcement::AnnouncementReason;
 use crds::condition::PreflightReason;
 use ipnet::IpNet;
+use speaker_core::eligibility::Withheld;
 use speaker_core::layer2::election::{Announcements, Outcome};
 use tokio::sync::watch;
 use tokio::time;
@@ -105,7 +106,10 @@ pub(crate) fn missing_capability(error: &PacketSocketError) -> Option<Finding> {
 }
 
 fn kernel_answers(host: &Host, links: &[&Link], announcements: &Announcements) -> Option<Finding> {
-    let is_held = |address: &IpAddr| announcements.addresses.contains_key(address);
+    // A node's address that its pool does not allow is withheld as in use, with advice that leaves it on the node.
+    let is_held = |address: &IpAddr| {
+        announcements.addresses.get(address).is_some_and(|it| it.outcome.withheld() != Some(Withheld::AddressInUse))
+    };
     // The kernel is meant to answer for the node's own addresses.
     let bound = host.addresses.iter().filter(|(address, _)| is_held(address) && !announcements.own.contains(address));
     let answered: Vec<_> = bound

@@ -50,6 +50,19 @@ pub(super) fn allocator(platform: &Platform, usage: &Usage) -> Vec<Finding> {
     findings.collect()
 }
 
+/// MetalLB's recommended manifest runs BGP in frr-k8s, which keeps its sessions and routes after the speakers have gone.
+pub(super) fn bgp_daemon(platform: &Platform, usage: &Usage) -> Vec<Finding> {
+    if usage.content.bgp_peers.is_empty() {
+        return Vec::new();
+    }
+    let finding = |daemon| {
+        let message = format!("frr-k8s ({daemon}) may hold the one session that a router allows each node");
+        let fix = "remove frr-k8s, unless it connects only to other routers";
+        Finding::warning(Reason::SecondAnnouncer, Product::MetalLb, message, fix)
+    };
+    Vec::from_iter(platform.workloads().find(|it| it.image().contains("frr-k8s")).map(finding))
+}
+
 /// The objects that neither lbstack nor a MetalLB serves.
 pub(super) fn ignored_objects(platform: &Platform, usage: &Usage) -> Vec<Finding> {
     let Some(own) = &usage.namespace else { return Vec::new() };

@@ -274,6 +274,17 @@ fn metallb_is_a_warning_only_if_it_serves_the_same_class() {
 }
 
 #[test]
+fn leftover_frr_k8s_is_named_if_the_stack_has_a_peer() {
+    let edits = [
+        ("metallb/speaker", "metallb/frr-k8s"),
+        ("{name: speaker", "{name: frr-k8s-daemon"),
+        ("- name: speaker", "- name: controller"),
+    ];
+    only(&platform("metallb", &edits), &routed(), Reason::SecondAnnouncer, "metallb-system/frr-k8s-daemon");
+    none(&platform("metallb", &edits), &usual());
+}
+
+#[test]
 fn servicelb_is_on_by_default_in_k3s_and_off_in_rke2() {
     only(&platform("k3s", &[]), &usual(), Reason::SecondAllocator, "--disable=servicelb");
     only(&platform("servicelb", &[]), &usual(), Reason::SecondAllocator, "--disable=servicelb");

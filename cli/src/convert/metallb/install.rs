@@ -75,7 +75,7 @@ fn speaker_workload(object: &Object, draft: &mut Draft) {
     class(&root.get("lb-class"), draft);
     ignore_exclude_label(&root.get("ignore-exclude-lb"), draft);
     log_level(&root.get("log-level"), draft);
-    root.skip_all(&["port", "config", "namespace", "host"]);
+    root.skip_all(&["port", "config", "namespace", "host", "health-probe-port"]);
     flags.report_unread();
 }
 

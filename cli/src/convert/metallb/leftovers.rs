@@ -68,10 +68,18 @@ fn owning_release(document: &Document) -> Option<String> {
 }
 
 fn dependencies(document: &Document) -> Vec<String> {
-    let successor =
-        if document.kind() == "HelmRelease" { "the HelmRelease lbstack" } else { "lbstack's Kustomization" };
+    let (successor, ready) = if document.kind() == "HelmRelease" {
+        ("the HelmRelease lbstack", "has(dep.status.history)")
+    } else {
+        ("lbstack's Kustomization", "has(dep.status.lastAppliedRevision)")
+    };
     let names = entries(document, "dependsOn").filter_map(|(field, entry)| Some((field, metallb_name(entry)?)));
-    let what = |name| format!("waits for {name}; if that installs MetalLB, name {successor} instead");
+    let what = |name| {
+        format!(
+            "waits for {name}; if that installs MetalLB, name {successor} instead, with readyExpr: {ready}, so that a \
+             failed commit cannot block its own repair"
+        )
+    };
     names.map(|(field, name)| message(document, &field, &what(name))).collect()
 }
 

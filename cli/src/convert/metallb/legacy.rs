@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use operator_core::stack::input::metallb::legacy::{Refusal, check};
 use serde_json::{Value, json};
 
 use super::parts;
@@ -43,6 +44,13 @@ pub(super) fn embedded(object: &Object, path: &[&str], draft: &mut Draft) {
 }
 
 pub(super) fn config(root: &Field<'_>, draft: &mut Draft) {
+    if !root.is_set() {
+        return;
+    }
+    if let Err(Refusal { path, why }) = check(root.value) {
+        return root.error_below(&path, &why);
+    }
+
     let name = |entry: &Field<'_>| entry.get("name").text().unwrap_or_default();
     // Valid names go first, so that a renamed pool cannot take one of them.
     let mut pools = root.get("address-pools").items();
@@ -50,7 +58,7 @@ pub(super) fn config(root: &Field<'_>, draft: &mut Draft) {
     for entry in &pools {
         pool(&name(entry), entry, draft);
     }
-    for (alias, value) in root.any(&["bgp-communities", "communities"]).entries() {
+    for (alias, value) in root.get("bgp-communities").entries() {
         draft.add_community(alias, value.text());
     }
     let mut profiles = BTreeMap::new();
@@ -58,7 +66,7 @@ pub(super) fn config(root: &Field<'_>, draft: &mut Draft) {
         profiles.insert(name(&entry), draft.add_bfd_profile(&name(&entry), parts::bfd_profile(&entry)));
     }
     for entry in root.get("peers").items() {
-        let mut peer = parts::peer(&entry);
+        let mut peer = parts::peer(&entry, draft);
         if let Some(profile) = peer["bfdProfile"].as_str().and_then(|name| profiles.get(name)) {
             peer["bfdProfile"] = profile.as_str().into();
         }
@@ -69,16 +77,15 @@ pub(super) fn config(root: &Field<'_>, draft: &mut Draft) {
 /// Converts a pool and its advertisements.
 pub(super) fn pool(name: &str, spec: &Field<'_>, draft: &mut Draft) {
     let protocol = spec.get("protocol");
-    let advertisements = spec.any(&["bgp-advertisements", "bgpAdvertisements", "advertisements"]);
+    let advertisements = spec.any(&["bgp-advertisements", "bgpAdvertisements"]);
     let Some(name) = parts::pool(name, spec, draft) else { return spec.skip() };
     let pools = [name.clone()];
     match protocol.text().as_deref() {
-        Some("layer2" | "arp" | "ndp") => {
+        Some("layer2") => {
             advertisements.warn_if_set("has no effect on a layer-2 pool; it is left out");
             draft.advertise(Protocol::Layer2, &name, &pools, json!({}));
         }
-        // Before 0.3 there was only BGP, and no `protocol`.
-        Some("bgp") | None if advertisements.is_set() => {
+        Some("bgp") if advertisements.is_set() => {
             for entry in advertisements.items() {
                 draft.advertise(Protocol::Bgp, &name, &pools, parts::route_attributes(&entry));
             }

@@ -2,7 +2,10 @@
 //!
 //! The rules of the mapping are those of [`operator_core::stack::input::metallb`]. This module adds the warnings.
 
-use operator_core::stack::input::metallb::{DISTANT_PEER, is_unset_timer, legacy, may_be_distant};
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use operator_core::stack::input::metallb::{is_unset_timer, legacy, single_addresses};
 use serde_json::{Value, json};
 
 use crate::convert::addresses::Addresses;
@@ -21,7 +24,11 @@ pub(super) fn pool(name: &str, spec: &Field<'_>, draft: &mut Draft) -> Option<St
     let allocation = spec.get("serviceAllocation");
     // An empty selector adds all namespaces to those named, so it must stay in the list.
     let namespaces: Vec<_> = allocation.get("namespaceSelectors").items().iter().map(selector::read).collect();
+    let addresses = spec.get("addresses");
+    let entries = addresses.items().into_iter().filter_map(|entry| entry.value.as_str());
+    let has_node_address = single_addresses(entries).any(|address| draft.node_addresses.contains(&address));
     let fields = json!({
+        "allowNodeAddresses": has_node_address.then_some(true),
         "autoAssign": pick(spec, "autoAssign").flag(),
         "avoidBuggyIPs": pick(spec, "avoidBuggyIPs").flag(),
         "serviceAllocation": without_defaults(json!({
@@ -31,7 +38,6 @@ pub(super) fn pool(name: &str, spec: &Field<'_>, draft: &mut Draft) -> Option<St
             "serviceSelectors": selector::read_all(&allocation.get("serviceSelectors")),
         })),
     });
-    let addresses = spec.any(&["addresses", "cidr"]);
     draft.add_pool(&addresses, name, Addresses::read(&addresses), fields)
 }
 
@@ -39,12 +45,13 @@ pub(super) fn route_attributes(spec: &Field<'_>) -> Value {
     json!({
         "aggregationLength": pick(spec, "aggregationLength").number(),
         "aggregationLengthV6": pick(spec, "aggregationLengthV6").number(),
+        "asPathPrepend": spec.get("asPathPrepend").number(),
         "localPref": pick(spec, "localPref").number(),
         "communities": spec.get("communities").texts(),
     })
 }
 
-pub(super) fn peer(spec: &Field<'_>) -> Value {
+pub(super) fn peer(spec: &Field<'_>, draft: &Draft) -> Value {
     let hold_time = pick(spec, "holdTime");
     let mut peer = json!({
         "peerAddress": pick(spec, "peerAddress").text(),
@@ -73,10 +80,24 @@ pub(super) fn peer(spec: &Field<'_>) -> Value {
     if hold_time.is_set() && peer["holdTime"].is_null() {
         hold_time.warn("is taken as unset, which is 9s, or 90s if the router refuses that; write `holdTime: 0s` for a session without keepalives");
     }
-    if may_be_distant(&peer) {
-        pick(spec, "peerAddress").warn(DISTANT_PEER);
+    if needs_multi_hop(&peer, draft) {
+        pick(spec, "peerAddress").warn(
+            "seems to lie outside the nodes' subnet, which only MetalLB's native BGP allowed; set `ebgpMultiHop: true`",
+        );
     }
     peer
+}
+
+/// Whether an external peer without `ebgpMultiHop` is far from every known address of a node. The input has no subnets,
+/// so only a router outside their /16 or /64 counts.
+fn needs_multi_hop(peer: &Value, draft: &Draft) -> bool {
+    let address = |field: &str| peer[field].as_str()?.parse::<IpAddr>().ok();
+    let is_single_hop = peer["myASN"] != peer["peerASN"] && peer["ebgpMultiHop"] != true;
+    let Some(router) = address("peerAddress").filter(|_| is_single_hop) else { return false };
+    let neighborhood = IpNet::new_assert(router, if router.is_ipv4() { 16 } else { 64 });
+    let own = draft.node_addresses.iter().copied().chain(address("sourceAddress"));
+    let mut own = own.filter(|address| address.is_ipv4() == router.is_ipv4()).peekable();
+    own.peek().is_some() && !own.any(|address| neighborhood.contains(&address))
 }
 
 fn timer(field: &Field<'_>) -> Option<String> {

@@ -28,6 +28,16 @@ impl Desired {
         (is_configuration(document) || self.is_legacy(document)) && self.serves_metallb()
     }
 
+    /// A warning at the first of MetalLB's objects, if no stack exists that could serve them.
+    pub(crate) fn metallb_without_stack(&self) -> Option<Finding> {
+        let mut documents = self.entries.iter().map(|entry| &entry.document);
+        let first =
+            documents.find(|it| is_configuration(it) || self.is_legacy(it)).filter(|_| self.stack().is_none())?;
+        let message = "has no effect on lbstack; to serve it, set `stack: {metallbObjects: true}` in the values of \
+                       lbstack's chart, or `spec.metallbObjects: true` in a stack";
+        Some(Finding::error(first, "", message).into_warning())
+    }
+
     /// Call this again when the stack or the entries have changed.
     pub(super) fn add_metallb(&mut self) {
         self.objects.retain(|object| object.original.is_none());

@@ -10,8 +10,7 @@ configInline: |
   bfd-profiles:
   - {name: Fast_BFD, receive-interval: 100, echo-mode: false}
   peers:
-  - {peer-address: 192.0.2.1, peer-asn: 64501, my-asn: 64500, bfd-profile: Fast_BFD, pasword: hidden-word-2}
+  - {peer-address: 192.0.2.1, peer-asn: 64501, my-asn: 64500, bfd-profile: Fast_BFD, password: hidden-word-2}
   address-pools:
   - {name: routed, protocol: bgp, addresses: [198.51.100.0/28]}
-  - {name: old, protocol: arp, cidr: [192.0.2.64/28], bgp-advertisements: [{localpref: 5}]}
-  - {name: typo, protocol: l2, addresses: [192.0.2.96/28], auto-asign: false}
+  - {name: old, protocol: layer2, addresses: [192.0.2.64/28]}

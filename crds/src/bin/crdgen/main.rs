@@ -4,8 +4,10 @@
 //! |---|---|
 //! | a directory (default `crds/yaml`) | one YAML file per CRD in that directory |
 //! | `--stack-json` | the stack's CRD as JSON, for the chart's values schema |
+//! | `--metallb-policy` | the admission policy for MetalLB's objects |
 //! | `--markdown` | the field reference, `docs/reference/crds.md` |
 
+mod metallb_policy;
 mod reference;
 
 use crds::schema::{all, file_name, to_yaml};
@@ -15,6 +17,7 @@ use std::path::Path;
 fn main() -> io::Result<()> {
     match std::env::args().nth(1).as_deref().unwrap_or("crds/yaml") {
         "--stack-json" => Ok(serde_json::to_writer(io::stdout(), &all()[0])?),
+        "--metallb-policy" => io::stdout().write_all(metallb_policy::to_yaml().map_err(io::Error::other)?.as_bytes()),
         "--markdown" => io::stdout().write_all(reference::page(&all()).as_bytes()),
         directory => write_yaml(Path::new(directory)),
     }

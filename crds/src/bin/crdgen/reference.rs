@@ -151,7 +151,7 @@ fn limits(field: &JSONSchemaProps) -> Vec<String> {
         bounds(field.minimum, field.maximum),
         bounds(field.min_items, field.max_items).map(|bounds| format!("{bounds} entries")),
         bounds(field.min_length, field.max_length).map(|bounds| format!("{bounds} characters")),
-        items(field).and_then(|element| element.max_length).map(|max| format!("at most {max} characters each")),
+        items(field).and_then(|element| element.max_length).map(|max| format!("≤ {max} characters each")),
     ];
     limits.into_iter().flatten().collect()
 }
@@ -159,8 +159,8 @@ fn limits(field: &JSONSchemaProps) -> Vec<String> {
 fn bounds<T: std::fmt::Display>(min: Option<T>, max: Option<T>) -> Option<String> {
     match (min, max) {
         (Some(min), Some(max)) => Some(format!("{min} to {max}")),
-        (Some(min), None) => Some(format!("at least {min}")),
-        (None, Some(max)) => Some(format!("at most {max}")),
+        (Some(min), None) => Some(format!("≥ {min}")),
+        (None, Some(max)) => Some(format!("≤ {max}")),
         (None, None) => None,
     }
 }
@@ -213,7 +213,7 @@ mod tests {
         for expected in [
             "(#ipaddresspool-spec)",
             "| `name` |",
-            "- `addresses`: at most 60 entries",
+            "- `addresses`: ≤ 60 entries",
             "- `reservations.addresses`: 1 to 2 entries",
         ] {
             assert!(pools.contains(expected), "no {expected} in {pools}");

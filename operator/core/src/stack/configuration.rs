@@ -215,7 +215,7 @@ fn accept_all(
     }
     let is_taken = |kind, name: &str| kind != Kind::Community && (of_stack(kind, name) || own.contains(&(kind, name)));
     let served = serves_metallb(part, present)
-        .then(|| Served::add(&mut direct, (&manifests.metallb(), present), lost, is_taken));
+        .then(|| Served::add(&mut direct, (&manifests.metallb(), present, holdings), lost, is_taken));
 
     let mut accepted = accept(&AcceptInput { stack: part, namespace, direct: &direct, present, holdings });
     accepted.content.metallb = None;

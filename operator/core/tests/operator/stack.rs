@@ -6,6 +6,7 @@ mod bgp;
 mod draining;
 mod interrupted;
 mod memory;
+mod metallb;
 mod missing;
 mod neighbors;
 mod rollout;

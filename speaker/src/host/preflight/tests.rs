@@ -1,4 +1,3 @@
-use speaker_core::eligibility::Withheld;
 use speaker_core::layer2::election::AddressDecision;
 
 use super::*;
@@ -53,6 +52,15 @@ fn kernel_answers_for_bound_addresses_unless_arp_ignore_forbids_it() {
             "{address} on {on} with {arp_ignore}: {reasons:?}"
         );
     }
+}
+
+#[test]
+fn nodes_own_address_gets_no_advice_to_remove_it() {
+    let outcome = Outcome::Withheld(Withheld::AddressInUse);
+    let decision = AddressDecision { services: [].into(), owner: None, outcome };
+    let addresses = [("192.0.2.10".parse().unwrap(), decision)].into_iter().collect();
+    let announcements = Announcements { addresses, ..Announcements::default() };
+    assert_eq!(findings(&host(&[("192.0.2.10", "eth0")], 0), &[&link(1)], &announcements), []);
 }
 
 #[test]

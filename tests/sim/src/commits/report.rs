@@ -35,6 +35,8 @@ pub(super) struct Report {
     pub(super) outcome: Outcome,
     pub(super) is_ready: bool,
     pub(super) is_degraded: bool,
+    /// The stack is `Stalled`, for its own error or for that of one of MetalLB's objects.
+    pub(super) is_stalled: bool,
     pub(super) services: BTreeMap<String, ServiceReport>,
     /// The Services with an outage that lasts, according to the history.
     pub(super) outages: BTreeSet<String>,
@@ -65,6 +67,7 @@ impl Report {
             outcome: outcome(stack, store),
             is_ready: holds(stack, "Ready"),
             is_degraded: holds(stack, "Degraded"),
+            is_stalled: holds(stack, "Stalled"),
             services: services.map(|service| (Target::of(service).name, ServiceReport::read(service, store))).collect(),
             outages: outages.map(|(_, name)| name.to_owned()).collect(),
             has_hold_in_history: !history.lasting(Kind::Held).is_empty(),
@@ -100,7 +103,7 @@ fn outcome(stack: &Value, store: &Store) -> Outcome {
         let words = stalled["message"].as_str().unwrap_or_default().split([' ', '.', ',']);
         return Outcome::Held(words.rev().find(|word| word.starts_with("change-")).unwrap_or_default().to_owned());
     }
-    if stalled["status"] == "True" {
+    if stalled["status"] == "True" && stalled["message"].as_str().is_some_and(|text| text.starts_with(STACK_KIND)) {
         return Outcome::InvalidStack;
     }
 

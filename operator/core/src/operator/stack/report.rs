@@ -17,6 +17,7 @@ use crate::stack::children::daemonset::gossip_port;
 use crate::stack::children::inventory::Inventory;
 use crate::stack::children::node_rules;
 use crate::stack::configuration::{Evaluation, missing};
+use crate::stack::error::ValidationError;
 use crate::stack::input::manifests::Stack;
 use crate::stack::key_names::KeyNames;
 use crate::stack::object::{Kind, ObjectId};
@@ -73,6 +74,8 @@ pub(super) struct Reporter {
     writes: writes::Writes,
     /// When the cross-object error of each direct object first appeared, by kind and name.
     error_since: BTreeMap<(&'static str, String), Instant>,
+    /// The lasting errors of the direct objects of lbstack's own group.
+    object_errors: Vec<ValidationError>,
     sync_deadline: Instant,
     obstacles: Obstacles,
     metallb: metallb::Reported,
@@ -113,6 +116,7 @@ impl Reporter {
         Self {
             writes: writes::Writes::default(),
             error_since: BTreeMap::new(),
+            object_errors: Vec::new(),
             sync_deadline,
             obstacles: Obstacles::default(),
             metallb: metallb::Reported::default(),
@@ -132,6 +136,7 @@ impl Reporter {
     pub(super) fn begin(&mut self, context: &mut Context, stack: Option<&Stack>, outcome: &Outcome) {
         if let Some(evaluation) = &outcome.evaluation {
             self.metallb_problems(context, &evaluation.metallb);
+            self.track_errors(evaluation, context.now.instant);
         }
         if let Some(stack) = stack {
             self.follow_phase(stack, outcome);
@@ -187,6 +192,8 @@ impl Reporter {
             has_node_rules: daemonset.is_some_and(node_rules::is_enabled),
             holdings: outcome.holdings.as_deref(),
             metallb: &self.metallb.warnings.clone(),
+            metallb_errors: &self.metallb.errors.clone(),
+            object_errors: &self.object_errors.clone(),
             policy: policy(stack, outcome),
             is_working,
             is_unproved: !self.has_proved(outcome.active()) && self.active.phase != Phase::Installing,

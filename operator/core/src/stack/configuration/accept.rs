@@ -192,10 +192,13 @@ fn without_draining(content: &Content) -> Content {
     offered
 }
 
-/// The configuration that the same manifests give in a cluster without Services: it has no draining ranges and no
-/// advertisements that are kept for them.
-pub(super) fn without_holders(content: &Content) -> Content {
-    let mut content = without_draining(content);
+/// The configuration that the same manifests give in a cluster without Services and Nodes: it has no draining ranges,
+/// no advertisements that are kept for them, and no node addresses in MetalLB's pools.
+pub(super) fn without_holders(active: &Content) -> Content {
+    let mut content = without_draining(active);
+    for pool in content.pools.iter_mut().filter(|pool| active.metallb_source("IPAddressPool", &pool.name).is_some()) {
+        pool.spec.allow_node_addresses = None;
+    }
     content.l2_advertisements.retain(|adv| adv.implicit.is_none());
     content.bgp_advertisements.retain(|adv| adv.implicit.is_none());
     advertisements::add_implicit(&mut content);

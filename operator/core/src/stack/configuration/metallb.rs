@@ -5,10 +5,12 @@
 
 use super::Evaluation;
 use super::accept::Accepted;
+use crate::address::Holdings;
 use crate::address::status::warnings::Warning;
+use crate::json;
 use crate::stack::error::ValidationError;
 use crate::stack::input::manifests::{DirectObjects, Stack};
-use crate::stack::input::metallb::{Snapshot, legacy};
+use crate::stack::input::metallb::{Mapped, Snapshot, legacy, single_addresses};
 use crate::stack::object::Kind;
 use crate::text::listed;
 use crds::announcement::AnnouncementReason;
@@ -38,11 +40,26 @@ pub struct Problem {
     pub error: ValidationError,
 }
 
+impl Problem {
+    /// Whether it fails the commit. MetalLB skips the name of a missing pool or peer, and a lost object stays active.
+    #[must_use]
+    pub fn is_invalid(&self) -> bool {
+        self.error.reason != Reason::DeletedWithCRD && !self.is_leftover_name()
+    }
+
+    fn is_leftover_name(&self) -> bool {
+        self.error.reason == Reason::ReferenceNotFound
+            && matches!(self.error.field.as_str(), "spec.ipAddressPools" | "spec.peers")
+    }
+}
+
 /// MetalLB's part of an evaluation.
 #[derive(Clone, Debug, Default)]
 pub struct Outcome {
     /// The objects that are not active as they are written.
     pub problems: Vec<Problem>,
+    /// One sentence for each served object with a field that has no effect.
+    pub ignored_fields: Vec<String>,
     /// The value of `spec.approved` that removes the objects that were deleted with their CRDs.
     pub removal_id: Option<String>,
 }
@@ -68,7 +85,7 @@ impl Served {
     /// recognizes.
     pub(super) fn add(
         direct: &mut DirectObjects,
-        (snapshot, present): (&Snapshot, &Content),
+        (snapshot, present, holdings): (&Snapshot, &Content, &Holdings),
         lost: Lost,
         is_taken: impl Fn(Kind, &str) -> bool,
     ) -> Self {
@@ -109,7 +126,11 @@ impl Served {
             }
             let refusal =
                 object.refusal.as_ref().map(|why| ValidationError::new("", "spec", Reason::InvalidValue, why));
-            direct.add(kind, &object.manifest(), refusal);
+            let mut manifest = object.manifest();
+            if kind == Kind::IPAddressPool && offers_node_address(object, present, holdings) {
+                manifest["spec"]["allowNodeAddresses"] = true.into();
+            }
+            direct.add(kind, &manifest, refusal);
             served.entries.push(Entry { kind, name, source, note: object.note() });
         }
         served
@@ -118,7 +139,7 @@ impl Served {
     /// Records the sources of the accepted entries, and makes each error name the object that the user has written.
     pub(super) fn finish(self, accepted: &mut Accepted) -> Outcome {
         let Self { entries, mut problems } = self;
-        let mut sources = Sources::default();
+        let (mut sources, mut ignored_fields) = (Sources::default(), Vec::new());
         let results = accepted.direct.iter_mut().map(|result| ((result.kind, result.name.clone()), result));
         let mut results = BTreeMap::from_iter(results);
         // The entries of an unreadable ConfigMap share its error.
@@ -129,6 +150,10 @@ impl Served {
             }
 
             let Some(result) = results.get_mut(&(kind.as_str(), name.clone())) else { continue };
+            let unsupported = result.warning.iter().filter(|(reason, _)| *reason == Reason::NotYetSupported);
+            for text in unsupported.map(|(_, text)| text).chain(&note) {
+                ignored_fields.push(format!("{}: {text}", source.title(kind.as_str(), &name)));
+            }
             result.warning = result.warning.take().or(note.map(|note| (Reason::ReconciliationSucceeded, note)));
             if let Some(error) = result.error.as_mut().filter(|error| shared.as_ref() != Some(&**error)) {
                 error.object = source.title(kind.as_str(), &name);
@@ -136,8 +161,18 @@ impl Served {
             }
         }
         accepted.content.metallb = Some(sources);
-        Outcome { problems, removal_id: None }
+        Outcome { problems, ignored_fields, removal_id: None }
     }
+}
+
+/// Whether an entry of a pool is only a node's own address. MetalLB hands that out, and has no field that allows it. The
+/// permission outlasts the node while a Service holds the address.
+fn offers_node_address(pool: &Mapped, present: &Content, holdings: &Holdings) -> bool {
+    let was_allowed = present.pools.iter().any(|it| it.name == pool.name && it.spec.allow_node_addresses == Some(true));
+    single_addresses(json::items(&pool.spec["addresses"]).filter_map(Value::as_str)).any(|address| {
+        holdings.hosts.get(&address).is_some_and(|host| host.owner().is_some())
+            || (was_allowed && holdings.by_address.contains_key(&address))
+    })
 }
 
 /// The active entries that have no object of the same name, each with its kind and source.
@@ -265,16 +300,23 @@ pub fn hold_for_controller(
     evaluation.hold(active, error.between_objects());
 }
 
-/// The warnings that these problems give the stack.
-pub fn warnings<'a>(problems: impl IntoIterator<Item = &'a Problem>, removal_id: Option<&str>) -> Vec<Warning> {
-    let (lost, invalid): (Vec<_>, Vec<_>) =
-        problems.into_iter().map(|problem| &problem.error).partition(|error| error.reason == Reason::DeletedWithCRD);
+/// The warnings that the ignored fields and these of its problems give the stack.
+pub fn warnings<'a>(problems: impl IntoIterator<Item = &'a Problem>, outcome: &Outcome) -> Vec<Warning> {
     let without_fix = |reason, message| Warning { fix: None, ..Warning::new(reason, message) };
-    let mut warnings = Vec::from_iter(
-        invalid.iter().map(|error| without_fix(AnnouncementReason::MetalLBObjectInvalid, error.to_string())),
-    );
+    let (mut warnings, mut lost) = (Vec::new(), Vec::new());
+    for problem @ Problem { error, .. } in problems {
+        if problem.is_invalid() {
+            warnings.push(without_fix(AnnouncementReason::MetalLBObjectInvalid, error.to_string()));
+        } else if problem.is_leftover_name() {
+            warnings.push(without_fix(AnnouncementReason::MetalLBPartIgnored, error.to_string()));
+        } else {
+            lost.push(error);
+        }
+    }
+    let ignored = outcome.ignored_fields.iter().cloned();
+    warnings.extend(ignored.map(|message| without_fix(AnnouncementReason::MetalLBPartIgnored, message)));
 
-    if let Some(id) = removal_id.filter(|_| !lost.is_empty()) {
+    if let Some(id) = outcome.removal_id.as_ref().filter(|_| !lost.is_empty()) {
         let objects = listed(&Vec::from_iter(lost.iter().map(|error| error.object.clone())));
         let message = format!(
             "these objects were deleted together with their CRDs, and stay active: {objects}. Apply them again, or set \

@@ -4,20 +4,19 @@
 
 pub mod legacy;
 
+use crate::address::input::notation;
 use crate::json::{self, items};
-use crate::stack::input::yaml::Position;
 use crate::stack::object::Kind;
 use crds::metallb::{GROUP, Source};
 use crds::{duration, schema};
+use ipnet::IpNet;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 /// The unknown fields that one note describes.
 const MOST_NAMED: usize = 4;
-
-/// Why a peer that [`may_be_distant`] deserves a look.
-pub const DISTANT_PEER: &str = "MetalLB's native BGP did not limit the TTL; set `ebgpMultiHop: true` if this router is not on the nodes' own subnet";
 
 /// The operators of a label selector.
 const OPERATORS: [&str; 4] = ["In", "NotIn", "Exists", "DoesNotExist"];
@@ -38,8 +37,6 @@ pub struct Mapped {
     pub spec: Value,
     /// The fields of the user's spec that MetalLB does not have. They are left out. A key may be a password.
     pub unknown_fields: Vec<String>,
-    /// Where the first of those are in the ConfigMap's document.
-    unknown_places: Vec<Position>,
     /// Why lbstack's CRD refuses that spec. Only the operator asks the API server.
     pub refusal: Option<String>,
 }
@@ -114,16 +111,7 @@ impl Mapped {
             spec = json!({});
         }
         let unknown_fields = spec.as_object_mut().map(|fields| adapt(kind, fields)).unwrap_or_default();
-        Self {
-            kind,
-            name,
-            source,
-            labels: Value::Null,
-            spec,
-            unknown_fields,
-            unknown_places: Vec::new(),
-            refusal: None,
-        }
+        Self { kind, name, source, labels: Value::Null, spec, unknown_fields, refusal: None }
     }
 
     /// Names it as the user has written it.
@@ -142,33 +130,25 @@ impl Mapped {
         json!({"apiVersion": self.kind.api_version(), "kind": self.kind.as_str(), "metadata": metadata, "spec": self.spec})
     }
 
-    /// What the user should check, although it is served.
+    /// Names the fields that have no effect. A typo can turn a password into a key, so a peer's keys are not named.
     #[must_use]
     pub fn note(&self) -> Option<String> {
-        if !self.unknown_fields.is_empty() {
-            return Some(self.ignored_fields());
+        if self.unknown_fields.is_empty() {
+            return None;
         }
-        (self.kind == Kind::BGPPeer && may_be_distant(&self.spec)).then(|| DISTANT_PEER.to_owned())
-    }
-
-    /// A typo can turn a password into a key, so the keys of a peer and of the ConfigMap are not named.
-    fn ignored_fields(&self) -> String {
-        let is_legacy = matches!(self.source, Source::ConfigMap(_));
-        if !is_legacy && self.kind != Kind::BGPPeer {
-            return format!("these fields have no effect: {}", self.unknown_fields.join(", "));
+        if self.kind != Kind::BGPPeer {
+            return Some(format!("these fields have no effect: {}", self.unknown_fields.join(", ")));
         }
 
         let fields = crds::metallb::Kind::named(self.kind.as_str()).into_iter().flat_map(|kind| kind.fields());
-        let known = fields.map(|field| if is_legacy { legacy::spelling(field) } else { field });
-        let known = Vec::from_iter(known.chain(is_legacy.then_some("bgp-advertisements")).map(str::to_owned));
-        let describe = |(index, key): (usize, &String)| {
-            let place = self.unknown_places.get(index).map(|place| format!(" in {place}")).unwrap_or_default();
+        let known = Vec::from_iter(fields.map(str::to_owned));
+        let describe = |key: &String| {
             let hint = redaction::cause::closest(key, &known).map(|name| format!(" (did you mean {name}?)"));
-            format!("an unknown field{place} has no effect{}", hint.unwrap_or_default())
+            format!("an unknown field has no effect{}", hint.unwrap_or_default())
         };
-        let mut notes = Vec::from_iter(self.unknown_fields.iter().enumerate().take(MOST_NAMED).map(describe));
+        let mut notes = Vec::from_iter(self.unknown_fields.iter().take(MOST_NAMED).map(describe));
         notes.dedup();
-        notes.join("; ")
+        Some(notes.join("; "))
     }
 }
 
@@ -180,6 +160,15 @@ fn adapt(kind: Kind, spec: &mut Map<String, Value>) -> Vec<String> {
     if spec.get("peerASN").is_some_and(|theirs| spec.get("myASN") == Some(theirs)) {
         // The TTL of an internal peer is not limited anyway, and lbstack refuses the field there.
         spec.remove("ebgpMultiHop");
+    }
+
+    // MetalLB gives out the whole network of a CIDR with host bits.
+    for entry in spec.get_mut("addresses").and_then(Value::as_array_mut).into_iter().flatten() {
+        if let Some(network) = entry.as_str().and_then(|text| text.parse::<IpNet>().ok())
+            && network != network.trunc()
+        {
+            *entry = network.trunc().to_string().into();
+        }
     }
 
     spec.values_mut().for_each(tidy);
@@ -230,13 +219,10 @@ pub fn operator(text: &str) -> &str {
     OPERATORS.into_iter().find(|known| known.eq_ignore_ascii_case(text)).unwrap_or(text)
 }
 
-/// Whether MetalLB may have reached this external peer across other routers, although it lacks `ebgpMultiHop`. Only the
-/// native implementation did that, and it refuses the fields that need FRR.
-#[must_use]
-pub fn may_be_distant(peer: &Value) -> bool {
-    let needs_frr = ["bfdProfile", "keepaliveTime", "connectTime", "interface", "dynamicASN", "vrf"];
-    let is_single_hop = peer["ebgpMultiHop"].is_null() || peer["ebgpMultiHop"] == false;
-    is_single_hop && peer["myASN"] != peer["peerASN"] && needs_frr.iter().all(|field| peer[*field].is_null())
+/// The entries of a pool that are one address each.
+pub fn single_addresses<'a>(entries: impl Iterator<Item = &'a str>) -> impl Iterator<Item = IpAddr> {
+    let ranges = entries.flat_map(|entry| notation::ranges(entry).unwrap_or_default());
+    ranges.filter(|range| range.size() == 1).map(|range| range.first())
 }
 
 /// Whether a pod runs MetalLB's controller, or is about to.

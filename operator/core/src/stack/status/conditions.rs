@@ -217,6 +217,9 @@ pub fn stack_state(applied: &ApplyResults, observed: &ObservedState<'_>, steps: 
     if let Some(failure) = &applied.prune_failure {
         return StackState::Failed(Cause::new(Reason::PruneFailed, failure.clone()));
     }
+    if let Some(invalid) = StackState::of_errors(observed.metallb_errors) {
+        return invalid;
+    }
     let Some(next) = steps.iter().find(|step| step.state != StepState::Succeeded) else {
         let (number, pools) = observed.configuration.map_or((0, 0), |c| (c.number, c.content.pools.len()));
         let (pools, speakers) = (counted(pools, "pool"), observed.speakers_summary());
@@ -267,6 +270,7 @@ pub fn condition_updates(
         (ConditionType::CRDsEstablished, crds_established(applied)),
         (ConditionType::CRDsCurrent, crds_current(applied)),
         (ConditionType::ConfigurationValid, configuration_valid(applied, observed)),
+        (ConditionType::ObjectsValid, objects_valid(observed)),
         (ConditionType::SpeakersReady, from_problem(speakers_problem(observed), speakers_ready)),
         (ConditionType::PeersEstablished, peers_established(observed.sessions)),
         (ConditionType::Announced, from_problem(unconverged(observed, observed.awaits_new), announced)),
@@ -327,6 +331,14 @@ fn configuration_valid(applied: &ApplyResults, observed: &ObservedState<'_>) -> 
             ConditionUpdate::Is(true, Reason::Succeeded, format!("configuration {} is active", configuration.number))
         }
         (_, None) => ConditionUpdate::Unchanged,
+    }
+}
+
+/// Flux checks either all objects that it has applied or a list, so the stack must show the errors of the others too.
+fn objects_valid(observed: &ObservedState<'_>) -> ConditionUpdate {
+    match StackState::of_errors(observed.object_errors) {
+        Some(StackState::Invalid(cause, _)) => ConditionUpdate::Is(false, cause.reason, cause.message),
+        Some(_) | None => ConditionUpdate::Absent,
     }
 }
 

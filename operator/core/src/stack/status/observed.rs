@@ -72,6 +72,10 @@ pub struct ObservedState<'a> {
     pub holdings: Option<&'a Holdings>,
     /// The warnings about MetalLB's objects.
     pub metallb: &'a [Warning],
+    /// The errors of those objects, which fail the stack like its own.
+    pub metallb_errors: &'a [ValidationError],
+    /// The errors of lbstack's separate objects, which have conditions of their own.
+    pub object_errors: &'a [ValidationError],
     /// The stack's `readyPolicy`.
     pub policy: ReadyPolicy,
     /// A change that an earlier reconciliation started is still in progress.

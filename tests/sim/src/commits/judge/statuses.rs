@@ -8,7 +8,7 @@ use super::offers::peers_of;
 use super::{Excuse, Symptom, Trial};
 use crate::commits::git::{PEERS, POOLS, SERVICES};
 use crate::commits::report::{Outcome, ServiceReport};
-use crate::commits::shape::{Client, MAX_ROUTERS, Subnet};
+use crate::commits::shape::{Client, Form, MAX_ROUTERS, Subnet};
 use crate::commits::world::network::Connection;
 
 impl Trial<'_> {
@@ -26,7 +26,9 @@ impl Trial<'_> {
         self.check_unready_pools();
 
         let report = &self.after.report;
-        if matches!(report.outcome, Outcome::Held(_) | Outcome::InvalidStack) != report.has_hold_in_history {
+        if (matches!(report.outcome, Outcome::Held(_) | Outcome::InvalidStack) || self.fails_for_metallb())
+            != report.has_hold_in_history
+        {
             let says = if report.has_hold_in_history { "has a lasting" } else { "has no" };
             self.report(
                 Symptom::WrongHistory,
@@ -94,7 +96,12 @@ impl Trial<'_> {
     fn check_unready_stack(&mut self) {
         let (tree, report) = (&self.after.tree, &self.after.report);
         let is_applied = matches!(report.outcome, Outcome::Applied | Outcome::InvalidObjects(_));
-        if report.is_ready || !is_applied || !self.after.clients.is_sound || tree["readyPolicy"] == "Strict" {
+        if report.is_ready
+            || !is_applied
+            || self.fails_for_metallb()
+            || !self.after.clients.is_sound
+            || tree["readyPolicy"] == "Strict"
+        {
             return;
         }
 
@@ -109,6 +116,12 @@ impl Trial<'_> {
         if services.all(|(name, service)| service.is_announced || !self.may_be_offered(name, service, &clients)) {
             self.report(Symptom::WrongReady, "everything works, but the stack is not Ready".to_owned());
         }
+    }
+
+    /// An invalid object of MetalLB's has no conditions, so it fails the stack. Check 3 compares those objects with `plan`.
+    fn fails_for_metallb(&self) -> bool {
+        let report = &self.after.report;
+        self.judge.form == Form::MetalLb && report.is_stalled && matches!(report.outcome, Outcome::InvalidObjects(_))
     }
 
     /// A pool that serves clients does not become invalid by itself.

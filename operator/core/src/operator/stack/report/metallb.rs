@@ -11,7 +11,7 @@ use crate::operator::request::{Request, Target, Verb};
 use crate::operator::stack::Context;
 use crate::operator::watch::Watched;
 use crate::stack::configuration::metallb::{self, Outcome, Problem};
-use crate::stack::error::Scope;
+use crate::stack::error::{Scope, ValidationError};
 use crate::stack::object::Kind;
 use crate::stack::status::kstatus::CROSS_OBJECT_DEBOUNCE;
 use crds::condition::Reason;
@@ -24,6 +24,8 @@ use std::time::Instant;
 #[derive(Default)]
 pub(super) struct Reported {
     pub(super) warnings: Vec<Warning>,
+    /// The errors that fail the stack.
+    pub(super) errors: Vec<ValidationError>,
     /// When each error is due to be reported, by its message; `None` once it has been.
     due: BTreeMap<String, Option<Instant>>,
     /// The last counters of each pool, by UID. An older CRD drops them, so the object cannot show that they were written.
@@ -52,7 +54,9 @@ impl Reporter {
             context.wake.at(due);
             self.metallb.due.insert(message, due);
         }
-        self.metallb.warnings = metallb::warnings(shown, outcome.removal_id.as_deref());
+        self.metallb.warnings = metallb::warnings(shown, outcome);
+        let invalid = outcome.problems.iter().filter(|problem| problem.is_invalid());
+        self.metallb.errors = invalid.map(|problem| problem.error.clone()).collect();
     }
 
     /// Queues the counters that MetalLB's controller would write, for each active pool.

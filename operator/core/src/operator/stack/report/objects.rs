@@ -6,6 +6,7 @@ use crate::json;
 use crate::operator::stack::Context;
 use crate::operator::stack::cache::Cache;
 use crate::operator::watch::Watched;
+use crate::stack::configuration::Evaluation;
 use crate::stack::configuration::accept::DirectResult;
 use crate::stack::error::Scope;
 use crate::stack::object::{Kind, ObjectId, is_leaving, is_ours};
@@ -16,7 +17,7 @@ use crds::names::annotation;
 use crds::status::ObjectStatus;
 use serde::Deserialize as _;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 impl Reporter {
@@ -28,7 +29,6 @@ impl Reporter {
         is_proved: bool,
     ) {
         let results = outcome.evaluation.as_ref().map_or(&[][..], |evaluation| &evaluation.direct);
-        self.track_errors(results, now.instant);
         let results =
             BTreeMap::from_iter(results.iter().rev().map(|result| ((result.kind, result.name.as_str()), result)));
         // An object is not reported as active before its configuration is. Errors are reported regardless, and an
@@ -76,13 +76,25 @@ impl Reporter {
         }
     }
 
-    fn track_errors(&mut self, results: &[DirectResult], now: Instant) {
+    /// Finds the errors of separate objects that the rest of their commit has had the time to correct.
+    pub(super) fn track_errors(&mut self, evaluation: &Evaluation, now: Instant) {
+        let results = &evaluation.direct;
         let is_between = |v: &&DirectResult| v.error.as_ref().is_some_and(|error| error.scope == Scope::BetweenObjects);
         let invalid: Vec<_> = results.iter().filter(is_between).map(|v| (v.kind, v.name.clone())).collect();
         self.error_since.retain(|key, _| invalid.contains(key));
         for key in invalid {
             self.error_since.entry(key).or_insert(now);
         }
+
+        // The evaluation has a problem for each of MetalLB's objects that has an error.
+        let problems = evaluation.metallb.problems.iter();
+        let of_metallb = BTreeSet::from_iter(problems.map(|problem| (problem.kind.as_str(), &problem.name)));
+        let is_lasting = |result: &&DirectResult| {
+            let since = self.error_since.get(&(result.kind, result.name.clone()));
+            !of_metallb.contains(&(result.kind, &result.name))
+                && since.is_none_or(|since| *since + CROSS_OBJECT_DEBOUNCE <= now)
+        };
+        self.object_errors = results.iter().filter(is_lasting).filter_map(|result| result.error.clone()).collect();
     }
 }
 

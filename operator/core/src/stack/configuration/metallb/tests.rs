@@ -104,8 +104,8 @@ fn bad_edit_leaves_the_last_valid_version_active_and_names_the_users_object() {
     cluster.objects[0]["spec"]["addresses"] = json!(["192.0.2.300/28"]);
     cluster.objects[3]["spec"]["myASN"] = json!("secret");
 
-    let problems = cluster.apply().metallb.problems;
-    let text = Vec::from_iter(warnings(&problems, None).iter().map(ToString::to_string)).join("\n");
+    let outcome = cluster.apply().metallb;
+    let text = Vec::from_iter(warnings(&outcome.problems, &outcome).iter().map(ToString::to_string)).join("\n");
     assert!(text.contains("IPAddressPool.metallb.io lan: spec.addresses"), "{text}");
     assert!(text.contains("BGPPeer.metallb.io tor: spec.myASN") && !text.contains("secret"), "{text}");
     assert_eq!(cluster.content(), before);

@@ -7,9 +7,13 @@ use crate::stack::input::yaml::{Budget, Measured};
 use crate::stack::limits::Measure;
 use crate::stack::object::Kind;
 use crds::metallb::Source;
-use redaction::{STRAY_PASSWORD, cause, find_stray_password};
+use redaction::{STRAY_PASSWORD, find_stray_password};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+
+mod format;
+
+pub use format::{Refusal, check};
 
 /// The names that MetalLB's manifests and charts gave the ConfigMap.
 pub const NAMES: [&str; 3] = ["config", "metallb-config", "metallb"];
@@ -45,12 +49,6 @@ const SPELLINGS: [(&str, &str); 25] = [
     ("transmitInterval", "transmit-interval"),
 ];
 
-/// The lists and maps of the document.
-const SECTIONS: [&str; 4] = ["address-pools", "peers", "bgp-communities", "bfd-profiles"];
-
-/// How many unknown fields get their line. Each search reads the text again.
-const MOST_LOCATED: usize = 8;
-
 /// The ConfigMap.
 #[derive(Clone)]
 pub struct ConfigMap {
@@ -78,73 +76,48 @@ pub fn spelling(field: &str) -> &str {
 
 fn entries(text: &str, source: &Source) -> Result<Vec<Mapped>, String> {
     let text = Measured::new(text, &mut Budget::default()).map_err(|error| error.to_string())?;
-    let document = parse(text)?;
+    let document = text.value().map_err(|error| error.to_string())?;
+    if let Some(path) = find_stray_password(&document, "", false) {
+        return Err(format!("{}: {STRAY_PASSWORD}", text.position_of(&path)));
+    }
+    check(&document).map_err(|Refusal { path, why }| format!("{}: {why}", text.position_of(&path)))?;
     check_counts(&document)?;
+
     let mut entries = Vec::new();
     // Each name, with the last number that was appended to it.
     let mut taken = BTreeMap::new();
-    let mut searches = 0..MOST_LOCATED;
-    let mut add = |kind, name: &str, path: &str, spec| {
+    let mut add = |kind, name: &str, spec| {
         let mut unique = name.to_owned();
         while taken.contains_key(&(kind, unique.clone())) {
             let count = taken.entry((kind, name.to_owned())).and_modify(|count| *count += 1).or_insert(1);
             unique = format!("{name}-{count}");
         }
         taken.insert((kind, unique.clone()), 1_usize);
-        let mut entry = Mapped::new(kind, unique, source.clone(), spec);
-        let located = entry.unknown_fields.iter().zip(&mut searches);
-        entry.unknown_places = located.map(|(key, _)| text.position_of(&format!("{path}.{}", spelling(key)))).collect();
-        entries.push(entry);
+        entries.push(Mapped::new(kind, unique, source.clone(), spec));
     };
 
-    for (index, pool) in items(&document["address-pools"]).enumerate() {
-        let name = name_of(pool).ok_or_else(|| format!("address-pools[{index}].name is missing; name the pool"))?;
-        let name = pool_name::served(&name).into_owned();
-        let path = format!("address-pools[{index}]");
-        add(Kind::IPAddressPool, &name, &path, respell(pool, &["name", "protocol", "bgp-advertisements"]));
-        for (number, (kind, mut spec)) in advertisements(pool, &name)?.into_iter().enumerate() {
+    for pool in items(&document["address-pools"]) {
+        let name = pool_name::served(&name_of(pool).unwrap_or_default()).into_owned();
+        add(Kind::IPAddressPool, &name, respell(pool, &["name", "protocol", "bgp-advertisements"]));
+        for (kind, mut spec) in advertisements(pool) {
             spec["ipAddressPools"] = json!([name]);
-            add(kind, &name, &format!("{path}.bgp-advertisements[{number}]"), spec);
+            add(kind, &name, spec);
         }
     }
-    for (index, profile) in items(&document["bfd-profiles"]).enumerate() {
-        let name =
-            name_of(profile).ok_or_else(|| format!("bfd-profiles[{index}].name is missing; name the profile"))?;
-        add(Kind::BFDProfile, &name, &format!("bfd-profiles[{index}]"), respell(profile, &["name"]));
+    for profile in items(&document["bfd-profiles"]) {
+        add(Kind::BFDProfile, &name_of(profile).unwrap_or_default(), respell(profile, &["name"]));
     }
-    for (index, peer) in items(&document["peers"]).enumerate() {
+    for peer in items(&document["peers"]) {
         // A peer has no name. Its address keeps it the same peer when the list changes.
         let address = peer["peer-address"].as_str().and_then(|text| text.parse::<std::net::IpAddr>().ok());
         let name = address.map_or("peer".to_owned(), |address| format!("peer-{address}").replace(':', "-"));
-        add(Kind::BGPPeer, name.trim_end_matches('-'), &format!("peers[{index}]"), respell(peer, &[]));
+        add(Kind::BGPPeer, name.trim_end_matches('-'), respell(peer, &[]));
     }
     if let Some(aliases) = document["bgp-communities"].as_object() {
         let aliases = Vec::from_iter(aliases.iter().map(|(name, value)| json!({"name": name, "value": value})));
-        add(Kind::Community, "bgp-communities", "bgp-communities", json!({"communities": aliases}));
+        add(Kind::Community, "bgp-communities", json!({"communities": aliases}));
     }
     Ok(entries)
-}
-
-/// A misspelt or misshapen section is an error, because it would otherwise look like a deletion.
-fn parse(text: Measured<'_>) -> Result<Value, String> {
-    let document = text.value().map_err(|error| error.to_string())?;
-    if !document.is_object() && !document.is_null() {
-        return Err(format!("must be a map with the keys {}", SECTIONS.join(", ")));
-    }
-
-    for (key, value) in document.as_object().into_iter().flatten() {
-        let is_map = key == "bgp-communities";
-        if !SECTIONS.contains(&key.as_str()) {
-            let fix = cause::fix_of_key(key, SECTIONS);
-            return Err(format!("{}: unknown field, or a wrong indentation; {fix}", text.position_of(key)));
-        } else if !value.is_null() && (if is_map { !value.is_object() } else { !value.is_array() }) {
-            return Err(format!("{key} must be a {}; check the indentation", if is_map { "map" } else { "list" }));
-        }
-    }
-    if let Some(path) = find_stray_password(&document, "", false) {
-        return Err(format!("{}: {STRAY_PASSWORD}", text.position_of(&path)));
-    }
-    Ok(document)
 }
 
 /// The operator asks the API server about each entry, so the limits for those apply before it reads one.
@@ -168,14 +141,13 @@ fn name_of(entry: &Value) -> Option<String> {
     as_text(&entry["name"]).as_str().map(str::to_owned)
 }
 
-fn advertisements(pool: &Value, name: &str) -> Result<Vec<(Kind, Value)>, String> {
-    let written = Vec::from_iter(items(&pool["bgp-advertisements"]).filter(|entry| entry.is_object()));
-    match pool["protocol"].as_str() {
-        Some("layer2") => Ok(vec![(Kind::L2Advertisement, json!({}))]),
-        Some("bgp") if written.is_empty() => Ok(vec![(Kind::BGPAdvertisement, json!({}))]),
-        Some("bgp") => Ok(written.into_iter().map(|entry| (Kind::BGPAdvertisement, respell(entry, &[]))).collect()),
-        _ => Err(format!("address-pools[{name}].protocol: is missing or unknown; write layer2 or bgp")),
+fn advertisements(pool: &Value) -> Vec<(Kind, Value)> {
+    let mut written = Vec::from_iter(items(&pool["bgp-advertisements"]).map(|entry| respell(entry, &[])));
+    if written.is_empty() {
+        written.push(json!({}));
     }
+    let kind = if pool["protocol"] == "bgp" { Kind::BGPAdvertisement } else { Kind::L2Advertisement };
+    written.into_iter().map(|spec| (kind, spec)).collect()
 }
 
 /// An entry with the field names of MetalLB's objects, without the `skipped` fields.

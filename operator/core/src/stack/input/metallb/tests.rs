@@ -20,12 +20,12 @@ fn zeros_of_the_conversion_webhook_are_unset() {
 }
 
 #[test]
-fn only_an_external_peer_keeps_multi_hop_or_gets_the_note() {
+fn only_an_external_peer_keeps_multi_hop_and_none_gets_a_note() {
     let internal = peer(json!({"myASN": 1, "peerASN": 1, "ebgpMultiHop": true}));
     assert!(internal.spec["ebgpMultiHop"].is_null() && internal.note().is_none());
     let distant = peer(json!({"myASN": 1, "peerASN": 2, "ebgpMultiHop": true}));
     assert!(distant.spec["ebgpMultiHop"] == true && distant.note().is_none());
-    assert_eq!(peer(json!({"myASN": 1, "peerASN": 2})).note().as_deref(), Some(DISTANT_PEER));
+    assert_eq!(peer(json!({"myASN": 1, "peerASN": 2})).note(), None);
 }
 
 #[test]
@@ -71,12 +71,31 @@ address-pools:
 }
 
 #[test]
-fn each_unknown_field_of_a_legacy_entry_gets_its_line_and_no_quotation() {
-    let text = "peers:\n- peer-address: 10.0.0.1\n  hunter2: 1\n  holdtime: 90s\n";
-    let config_map = legacy::ConfigMap::read(&json!({"metadata": {"name": "config"}, "data": {"config": text}}));
-    let note = config_map.unwrap().entries.unwrap()[0].note().unwrap();
-    assert!(note.contains("in line 4, column 3 has no effect (did you mean hold-time?)"), "{note}");
-    assert!(note.contains("in line 3, column 3 has no effect") && !note.contains("hunter2"), "{note}");
+fn unknown_field_of_a_legacy_entry_is_an_error_with_its_line_and_no_quotation() {
+    for (line, words) in [("holdtime: 90s", "did you mean hold-time?"), ("hunter2: 1", "use one of")] {
+        let error = legacy(&format!("peers:\n- peer-address: 10.0.0.1\n  {line}\n")).err().unwrap();
+        assert!(error.starts_with("line 3, column 3: unknown field") && error.contains(words), "{error}");
+        assert!(!error.contains("hunter2"), "{error}");
+    }
+}
+
+#[test]
+fn legacy_document_that_metallb_refuses_is_refused() {
+    let pool = |fields: &str| format!("address-pools:\n- name: a\n  addresses: [192.0.2.0/28]\n{fields}");
+    for (text, words) in [
+        (pool("  protocol: bgp\n  bgp-advertisements:\n    communities: [no-export]"), "begin each entry with a dash"),
+        (pool("  protocol: bgp\n  bgp-advertisement: [{}]"), "did you mean bgp-advertisements?"),
+        (pool("  protocol: bgp\n  bgp-advertisements: [no-export]"), "must be a map"),
+        (pool("  protocol: bgp\n  bgp-advertisements: [{localPref: 5}]"), "did you mean localpref?"),
+        (pool("  protocol: bgp\n- {name: a, protocol: layer2}"), "has this name too"),
+        (pool("  protocol: layer2\n  bgp-advertisements: [{}]"), "a layer2 pool has no bgp-advertisements"),
+        ("peers: [{node-selectors: [{match-label: {rack: a}}]}]".to_owned(), "did you mean match-labels?"),
+        ("peers: [{node-selectors: {match-labels: {rack: a}}}]".to_owned(), "must be a list"),
+        ("bfd-profiles: [{name: fast}, {name: fast}]".to_owned(), "has this name too"),
+    ] {
+        let error = legacy(&text).err().unwrap_or_default();
+        assert!(error.starts_with("line ") && error.contains(words), "{text}: {error}");
+    }
 }
 
 #[test]

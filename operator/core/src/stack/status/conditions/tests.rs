@@ -56,6 +56,8 @@ impl World {
             api_servers: &self.api_servers,
             gossip_port: 7000,
             metallb: &[],
+            metallb_errors: &[],
+            object_errors: &[],
             has_node_rules: false,
             stack: &serde_json::Value::Null,
             holdings: self.holdings.as_ref(),
