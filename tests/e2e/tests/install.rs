@@ -9,6 +9,7 @@ mod flux;
 mod from_git;
 mod helm;
 mod helm_release;
+mod layouts;
 mod manifests_to_chart;
 pub(crate) mod manual;
 mod metallb;
@@ -18,6 +19,7 @@ mod profile;
 mod quick_start;
 mod recovery;
 mod release;
+mod team;
 mod terraform;
 
 pub(crate) const SUITE: Suite = Suite {
@@ -30,9 +32,11 @@ pub(crate) const SUITE: Suite = Suite {
         ("profile", profile::TESTS),
         ("mistake", mistake::TESTS),
         ("recovery", recovery::TESTS),
+        ("team", team::TESTS),
         ("terraform", terraform::TESTS),
         ("flux", flux::TESTS),
         ("helm", helm::TESTS),
+        ("layouts", layouts::TESTS),
         ("manifests_to_chart", manifests_to_chart::TESTS),
         ("metallb", metallb::TESTS),
         ("from_git", from_git::TESTS),

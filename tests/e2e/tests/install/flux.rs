@@ -40,6 +40,15 @@ pub(crate) fn commit(platform: &Platform<'_>, files: &[(&str, String)]) -> Resul
     Ok(commit)
 }
 
+/// The output of `lbstack plan` for the last commit, against the cluster.
+pub(crate) fn plan(platform: &Platform<'_>, flags: &[&str]) -> Result<String> {
+    let mut command = platform.lab.command("lbstack");
+    command.args(["plan", "HEAD~1..HEAD"]).args(flags).current_dir(platform.gitops()?.git().clone_directory());
+    let output = command.output()?;
+    ensure!(output.stderr.is_empty(), "lbstack plan: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?)
+}
+
 /// Deletes a Kustomization, which prunes what it applied.
 pub(crate) fn delete(lab: &Lab, name: &str) -> Result<()> {
     lab.kubectl(&["delete", "kustomization", "-n", FLUX, name, "--timeout=60s"]).map(drop)

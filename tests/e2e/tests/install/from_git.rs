@@ -125,7 +125,8 @@ fn install(platform: &Platform<'_>, shell: &Shell<'_>) -> Result<()> {
     gitops.flux().reconcile_source(&commit, DEFAULT_TIMEOUT)?;
 
     // Until the login exists, the Kustomization `lb` exists without ever having been Ready.
-    gitops.flux().wait_message(DEPENDENT, "readyExpr", DEFAULT_TIMEOUT)?;
+    gitops.flux().wait_message("lb-settled", "readyExpr", DEFAULT_TIMEOUT)?;
+    gitops.flux().wait_message(DEPENDENT, "lb-settled' is not ready", DEFAULT_TIMEOUT)?;
     shell.run_block(&login)?;
     gitops.flux().wait_ready(KUSTOMIZATION, &commit, DEFAULT_TIMEOUT * 2)?;
     gitops.flux().wait_ready(DEPENDENT, &commit, DEFAULT_TIMEOUT).map(drop)

@@ -1,10 +1,9 @@
 //! The move from MetalLB. This file goes node by node, as in `docs/reference/migration.md`, while clients probe a routed
 //! and a layer-2 address.
 
-mod home;
+pub(crate) mod home;
 mod objects;
 mod old_speaker;
-mod recipe;
 mod two_commits;
 
 use std::collections::BTreeMap;
@@ -32,7 +31,6 @@ pub(crate) const TESTS: &[(&str, Test)] = &[
     ("tutorials_objects_serve_clients_and_survive_a_bad_edit", objects::tutorial),
     ("long::legacy_config_maps_serve_clients", objects::config_maps),
     ("long::nothing_is_allocated_while_metallbs_controller_runs", objects::controller),
-    ("long::recipe_with_depends_on_needs_only_another_release", recipe::through_flux),
     ("long::two_commits_and_deleted_crds_move_no_address", two_commits::under_load),
 ];
 

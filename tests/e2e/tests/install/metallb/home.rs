@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::install::{cluster, helm};
 
-pub(super) const HOME: &str = "metallb-system";
+pub(crate) const HOME: &str = "metallb-system";
 
 /// A file of `tests/fixtures/metallb`.
 pub(super) fn fixture(name: &str) -> Result<String> {
@@ -29,7 +29,7 @@ pub(super) fn uninstall(lab: &Lab) -> Result<()> {
 }
 
 /// Runs `uninstall`, and then removes the namespace and MetalLB's CRDs, which nothing owns.
-pub(super) fn remove(lab: &Lab, uninstall: impl FnOnce() -> Result<()>) -> Result<()> {
+pub(crate) fn remove(lab: &Lab, uninstall: impl FnOnce() -> Result<()>) -> Result<()> {
     lab.observers().declare(|declared| declared.changes_everywhere = true);
     cluster::remove(lab, uninstall)?;
     lab.remove_namespace(HOME)?;
@@ -53,7 +53,7 @@ pub(super) fn wait_stack(lab: &Lab, (type_, status): (&str, &str), words: &[&str
 }
 
 /// Waits until the stack is Ready and not `Degraded`.
-pub(super) fn wait_healthy(lab: &Lab) -> Result<()> {
+pub(crate) fn wait_healthy(lab: &Lab) -> Result<()> {
     until("a Ready stack without a warning", DEFAULT_TIMEOUT, || {
         let stack = lab.get_json(&["lbs", "lbstack", "-n", HOME])?;
         let (ready, degraded) = (condition(&stack, "Ready"), condition(&stack, "Degraded"));

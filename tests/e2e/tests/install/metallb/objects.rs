@@ -1,10 +1,10 @@
 //! MetalLB's objects and ConfigMaps, as tutorials and installers write them.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use e2e::lab::Lab;
 use e2e::platform::{DEFAULT_TIMEOUT, Platform, condition, workload};
 use e2e::wait::until;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::home::{self, HOME, fixture};
 use crate::install::cluster::{self, APPS};
@@ -32,17 +32,27 @@ pub(super) fn tutorial(lab: &Lab) -> Result<()> {
     wait_page(lab, &address)?;
     everything_names_the_users_objects(&platform)?;
 
-    // The rules of lbstack's CRD refuse the first edit, and only the operator can find the second one's missing pool.
-    for (object, spec, words) in [
+    only_the_users_object_can_be_edited(lab)?;
+    mistakes_within_one_object_are_refused(lab)?;
+
+    // Only the operator can find an overlap, which fails the stack, and a missing pool, which MetalLB skips too.
+    for (object, spec, (ready, reason), words) in [
         (
             "ipaddresspools.metallb.io/production",
-            json!({"addresses": ["10.252.252.103-10.252.252.100"]}),
-            "swap the two",
+            json!({"addresses": ["10.252.252.100/30", "10.252.252.100/31"]}),
+            ("False", "MetalLBObjectInvalid"),
+            "twice",
         ),
-        ("l2advertisements.metallb.io/external", json!({"ipAddressPools": ["production", "staging"]}), "staging"),
+        (
+            "l2advertisements.metallb.io/external",
+            json!({"ipAddressPools": ["production", "staging"]}),
+            ("True", "MetalLBPartIgnored"),
+            "staging",
+        ),
     ] {
-        lab.kubectl(&["patch", object, "-n", HOME, "--type=merge", "--patch", &json!({"spec": spec}).to_string()])?;
-        home::wait_stack(lab, ("Degraded", "True"), &["MetalLBObjectInvalid", ".metallb.io", words])?;
+        patch(lab, object, &json!({"spec": spec}))?;
+        home::wait_stack(lab, ("Degraded", "True"), &[reason, ".metallb.io", words])?;
+        home::wait_stack(lab, ("Ready", ready), &[])?;
         until("the object's event", DEFAULT_TIMEOUT, || {
             let described = lab.kubectl(&["describe", object, "-n", HOME])?;
             ensure!(described.split_once("Events:").is_some_and(|(_, events)| events.contains(words)), "{described}");
@@ -53,6 +63,63 @@ pub(super) fn tutorial(lab: &Lab) -> Result<()> {
         home::wait_healthy(lab)?;
     }
     home::uninstall(lab)
+}
+
+fn patch(lab: &Lab, object: &str, patch: &Value) -> Result<String> {
+    lab.kubectl(&["patch", object, "-n", HOME, "--type=merge", "--patch", &patch.to_string()])
+}
+
+fn ensure_refused<T>(result: Result<T>, words: &str) -> Result<()> {
+    let error = format!("{:#}", result.err().with_context(|| format!("nothing was refused with {words:?}"))?);
+    ensure!(error.contains(words), "{error}");
+    Ok(())
+}
+
+/// A restore brings the digest of its own spec, and the operator then writes the copy again.
+fn only_the_users_object_can_be_edited(lab: &Lab) -> Result<()> {
+    let (copy, spec) = ("ipaddresspools.lbstack.dev/production", json!({"addresses": ["10.252.252.96/29"]}));
+    ensure_refused(patch(lab, copy, &json!({"spec": spec})), "edit IPAddressPool.metallb.io production instead")?;
+    patch(lab, copy, &json!({"metadata": {"labels": {"backup": "daily"}}}))?;
+    patch(lab, copy, &json!({"metadata": {"annotations": {"lbstack.dev/digest": "earlier"}}, "spec": spec}))?;
+    until("the operator to restore the copy", DEFAULT_TIMEOUT, || {
+        let found = lab.get_json(&[copy, "-n", HOME])?["spec"]["addresses"].take();
+        ensure!(found == json!(["10.252.252.100/30"]), "{found}");
+        Ok(())
+    })
+}
+
+fn mistakes_within_one_object_are_refused(lab: &Lab) -> Result<()> {
+    let create = |namespace: &str, kind: &str, spec: Value| {
+        let version = if kind == "BGPPeer" { "metallb.io/v1beta2" } else { "metallb.io/v1beta1" };
+        let metadata = json!({"name": "trial", "namespace": namespace});
+        let file = lab.site().directory.join("trial.json");
+        std::fs::write(
+            &file,
+            json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec}).to_string(),
+        )?;
+        lab.kubectl(&["create", "--dry-run=server", "-f", &file.display().to_string()])
+    };
+    let bad_range = json!({"addresses": ["192.0.2.0/28", "192.168.32.0/42"]});
+    for (kind, spec, words) in [
+        ("IPAddressPool", bad_range.clone(), "spec.addresses: \"192.168.32.0/42\": must be a CIDR"),
+        ("IPAddressPool", json!({"addresses": ["192.0.2.9-192.0.2.1"]}), "swap the two"),
+        ("BGPPeer", json!({"myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.300"}), "spec.peerAddress"),
+        ("BGPPeer", json!({"myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.1", "holdTime": "1s"}), "spec.holdTime"),
+        ("IPAddressPool", json!({"addresses": []}), "spec.addresses: is required"),
+        ("BGPPeer", json!({"myASN": 1, "peerASN": 2}), "set peerAddress"),
+        ("BGPAdvertisement", json!({"aggregationLength": 33}), "spec.aggregationLength: \"33\": must be 1 to 32"),
+        ("BGPAdvertisement", json!({"communities": ["70000:1"]}), "must be a community"),
+        ("BGPAdvertisement", json!({"aggregationLength": 24, "serviceSelectors": [{}]}), "an aggregate cannot"),
+        ("Community", json!({"communities": [{"name": "quiet", "value": "65535"}]}), "spec.communities.value"),
+    ] {
+        ensure_refused(create(HOME, kind, spec), words)?;
+    }
+
+    // MetalLB's conversion webhook writes such zeros, and a MetalLB in another namespace has its own rules.
+    let zeros = json!({"myASN": 1, "peerASN": 2, "peerAddress": "192.0.2.1", "routerID": "", "connectTime": "0s",
+        "holdTime": "0ms", "peerPort": 0});
+    create(HOME, "BGPPeer", zeros)?;
+    create(APPS, "IPAddressPool", bad_range).map(drop)
 }
 
 fn everything_names_the_users_objects(platform: &Platform<'_>) -> Result<()> {
@@ -84,7 +151,7 @@ pub(super) fn config_maps(lab: &Lab) -> Result<()> {
     platform.shows(&["why", "web", "-n", APPS], &["IPAddressPool default in ConfigMap config"])?;
 
     lab.apply(&datacentre.replace("address-pools:", "adress-pools:"))?;
-    home::wait_stack(lab, ("Degraded", "True"), &["ConfigMap config", "adress-pools is unknown"])?;
+    home::wait_stack(lab, ("Degraded", "True"), &["ConfigMap config", "did you mean address-pools?"])?;
     wait_page(lab, "192.168.33.210")?;
 
     lab.observers().declare(|declared| _ = declared.changes.insert(format!("{APPS}/web")));
