@@ -82,8 +82,8 @@ fn only_the_users_object_can_be_edited(lab: &Lab) -> Result<()> {
     patch(lab, copy, &json!({"metadata": {"labels": {"backup": "daily"}}}))?;
     patch(lab, copy, &json!({"metadata": {"annotations": {"lbstack.dev/digest": "earlier"}}, "spec": spec}))?;
     until("the operator to restore the copy", DEFAULT_TIMEOUT, || {
-        let found = lab.get_json(&[copy, "-n", HOME])?["spec"]["addresses"].take();
-        ensure!(found == json!(["10.252.252.100/30"]), "{found}");
+        let found = lab.kubectl(&["get", copy, "-n", HOME, "-o", "jsonpath={.spec.addresses[*]}"])?;
+        ensure!(found.trim() == "10.252.252.100/30", "{found}");
         Ok(())
     })
 }
