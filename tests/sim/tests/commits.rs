@@ -133,8 +133,9 @@ mod first_week {
     #[test]
     #[ignore = "make scenarios"]
     fn additions_are_applied() {
-        let for_team = r#"bgpAdvertisements.team={"ipAddressPools":["team"],"peers":["router2"]}"#;
-        assert_eq!(holds(&[&[TEAM_POOL, TEAM_APP], &[ROUTER2, for_team]]), 0);
+        let pool = r#"pools.second={"addresses":["10.0.1.0/28"]}"#;
+        let advertisement = r#"bgpAdvertisements.second={"ipAddressPools":["second"],"peers":["router2"]}"#;
+        assert_eq!(holds(&[&[TEAM_POOL, TEAM_APP], &[ROUTER2, pool, advertisement]]), 0);
     }
 
     #[test]
@@ -184,14 +185,6 @@ mod excuses {
     #[ignore = "make scenarios"]
     fn pool_arrives_after_its_service_was_announced() {
         expect_excuse(Excuse::LatePool, "", &[&[LAN], &[TEAM_POOL, TEAM_APP, "order:17"]]);
-    }
-
-    #[test]
-    #[ignore = "make scenarios"]
-    fn renumber_follows_a_mistyped_range() {
-        let typo = r#"pools.lan.addresses=["192.168.3.200/29"]"#;
-        let renumber = [r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
-        expect_excuse(Excuse::MistypedRange, "", &[&[LAN, APP], &[typo], &renumber]);
     }
 
     #[test]
@@ -397,6 +390,23 @@ mod rules {
 
     #[test]
     #[ignore = "make scenarios"]
+    fn renumbering_into_a_range_that_was_mistyped_earlier_is_held() {
+        let typo = r#"pools.lan.addresses=["192.168.3.200/29"]"#;
+        let renumber = [r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
+        let tally = expect(&[], "", &[&[LAN, APP], &[typo], &renumber]);
+        assert!(tally.holds == 1 && tally.excuses.is_empty(), "{tally:?}");
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn restored_pool_without_its_advertisement_is_held() {
+        let (install, removal) = ([LAN, "l2Advertisements.lan={}", APP], ["l2Advertisements.lan=null", "approve"]);
+        let steps: [&[&str]; 5] = [&install, &["pools.lan=null"], &removal, &[LAN], &["approve"]];
+        assert_eq!(expect(&[], "metallb", &steps).holds, 2);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
     fn renumbering_into_another_subnet_is_held() {
         let install = [LAN, DMZ, APP, r#"onRemoval="Renumber""#, r#"drainFor="3s""#];
         assert_eq!(expect(&[], "dmz:a", &[&install, &["pools.dmz=null"], &["approve"]]).holds, 1);
@@ -435,15 +445,19 @@ mod rules {
 
     #[test]
     #[ignore = "make scenarios"]
-    fn history_has_the_outage_of_a_move_as_the_leader_died() {
-        let app = r#"services.app={"pods":"a","pool":"dmz"}"#;
-        let install = [
-            LAN,
-            DMZ,
-            r#"l2Advertisements.dmz={"ipAddressPools":["dmz"],"serviceSelectors":[{"matchLabels":{"a":"b"}}]}"#,
-            app,
-        ];
-        expect(&[], "", &[&install, &[r#"services.app.pool="lan""#], &["revert", "leader-dies:2"]]);
+    fn lost_interface_does_not_end_the_hold_of_an_omission() {
+        let install = [DMZ, ROUTER1, r#"l2Advertisements.dmz={"interfaces":["eth1"]}"#, APP];
+        let steps: [&[&str]; 3] = [&install, &["l2Advertisements.dmz=null"], &["down:a.eth1"]];
+        assert_eq!(expect(&[], "dmz:a routers:1", &steps).holds, 1);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn speakers_move_to_a_new_node_only_within_its_own_subnet() {
+        let [on_a, on_b] = ["a", "b"].map(|node| format!(r#"speakers.nodeSelector={{"host":"{node}"}}"#));
+        for (pool, holds) in [(DMZ, 1), (LAN, 0)] {
+            assert_eq!(expect(&[], "nodes:2 dmz:a", &[&[pool, APP, &on_a], &[&on_b]]).holds, holds);
+        }
     }
 
     #[test]
@@ -536,5 +550,37 @@ mod known_faults {
     fn omission_is_held_although_its_router_is_dead() {
         let install = [LAN, ROUTER1, APP, "l2Advertisements.lan={}"];
         expect(&[Symptom::NeedlessHold], "routers:1", &[&install, &["down:router1"], &["l2Advertisements.lan=null"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn history_lacks_the_outage_of_a_move_as_the_leader_died() {
+        let app = r#"services.app={"pods":"a","pool":"dmz"}"#;
+        let install = [
+            LAN,
+            DMZ,
+            r#"l2Advertisements.dmz={"ipAddressPools":["dmz"],"serviceSelectors":[{"matchLabels":{"a":"b"}}]}"#,
+            app,
+        ];
+        expect(
+            &[Symptom::WrongHistory],
+            "",
+            &[&install, &[r#"services.app.pool="lan""#], &["revert", "leader-dies:2"]],
+        );
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn history_lacks_the_outage_of_a_service_that_only_bgp_served() {
+        let install = [DMZ, ROUTER1, r#"services.app={"local":true,"pods":"b"}"#];
+        expect(&[Symptom::WrongHistory], "nodes:2 dmz:a routers:1", &[&install, &["down:router1"]]);
+    }
+
+    #[test]
+    #[ignore = "make scenarios"]
+    fn fault_applies_a_stopped_rollout_of_a_wrong_address() {
+        let typo = r#"bgpPeers.router1.peerAddress="192.168.33.10""#;
+        let steps: [&[&str]; 3] = [&[DMZ, ROUTER1, r#"services.app={"pods":"ab"}"#], &[typo], &["down:router1@3s"]];
+        expect(&[Symptom::Loss], "nodes:2 routers:1", &steps);
     }
 }

@@ -20,7 +20,7 @@ const IS_IN_OPERATORS_NAMESPACE: &str = "authorizer.serviceAccount(request.names
 const UNSET: &str = "^(0+(ms|s|m|h)?)*$";
 
 /// The policy and its binding.
-pub fn to_yaml() -> Result<String, serde_yaml::ser::Error> {
+pub(crate) fn to_yaml() -> Result<String, serde_yaml::ser::Error> {
     let object = |kind: &str, spec: Value| {
         serde_yaml::to_string(
             &json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": {"name": NAME}, "spec": spec}),

@@ -40,6 +40,8 @@ pub struct Node {
     pub name: String,
     /// Its labels.
     pub labels: BTreeMap<String, String>,
+    /// The addresses in its status.
+    pub addresses: Vec<IpAddr>,
     /// `None` unless its speaker has reported them.
     pub interfaces: Option<Vec<MemberInterface>>,
     /// The taints that a speaker must tolerate.
@@ -73,7 +75,8 @@ impl Node {
             (true, false) => NodeState::Serving,
         };
         let taints = node.taints.iter().filter(|taint| placement::is_tolerated(taint, pod)).cloned().collect();
-        Self { name: node.name.clone(), labels: node.labels.clone(), interfaces, taints, state, ..Self::default() }
+        let (name, labels, addresses) = (node.name.clone(), node.labels.clone(), node.addresses().collect());
+        Self { name, labels, addresses, interfaces, taints, state, ..Self::default() }
     }
 
     /// The nodes on which the speakers' DaemonSet puts a pod.
@@ -104,6 +107,7 @@ pub struct SpeakerNodes<'r> {
 #[derive(Debug, Default)]
 struct Speaker<'r> {
     name: &'r str,
+    addresses: &'r [IpAddr],
     state: NodeState,
     sessions: BTreeMap<String, Progress>,
     labels: Labels,
@@ -124,6 +128,7 @@ impl<'r> SpeakerNodes<'r> {
         let excluded = RegexSet::new(&settings.exclude_interfaces).unwrap_or_default();
         let speaker = |node: &&'r Node| Speaker {
             name: &node.name,
+            addresses: &node.addresses,
             state: node.state,
             sessions: node.sessions.clone(),
             labels: node.labels.clone().into_iter().collect(),

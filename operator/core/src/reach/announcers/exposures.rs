@@ -57,6 +57,12 @@ impl<'r> Comparison<'r> {
         exposures
     }
 
+    /// Whether the old configuration has no interface or router for an address, as after the loss of an interface. It
+    /// then looks like a mistake that the change repairs.
+    pub(crate) fn lacks_old_outlet(&self, address: IpAddr, former: &Holders<'_>) -> bool {
+        self.old.announcement(address, former).outlets.is_empty()
+    }
+
     /// What is missing, if only that makes this advertisement announce the address on a new outlet.
     fn omission(
         &self,

@@ -107,7 +107,7 @@ impl<'r> Comparison<'r> {
         let [before, after] = [had, has].map(|it| it.places(address, protocol));
         let mut lost = Vec::new();
         for (place, outlets) in before {
-            if !has.reaches(&outlets) {
+            if !has.reaches(&outlets) || !has.strangers_to(&outlets, address).is_empty() {
                 lost.push((place, Vec::new(), outlets));
             } else if let nodes @ [_, ..] = &has.owners_without(&outlets, had, address)[..] {
                 lost.push((place, nodes.to_vec(), outlets));
@@ -131,6 +131,13 @@ impl<'r> Comparison<'r> {
             // If nothing remains, the path that was meant to replace this one may lead elsewhere.
             let any = obstacles.first().filter(|_| remaining.is_empty());
             let obstacle = obstacles.iter().find(|(path, _)| leads_there(path)).or(any).map(|(_, text)| text.clone());
+            let obstacle = obstacle.or_else(|| match &has.strangers_to(&outlets, address)[..] {
+                [] => None,
+                nodes => Some(format!(
+                    "only {} would announce it, where no speaker has reported that subnet",
+                    named("node", nodes)
+                )),
+            });
             let obstacle = obstacle.or_else(|| has.fault_towards(&outlets).filter(|_| nodes.is_empty()));
             Loss {
                 place: if nodes.is_empty() { place.clone() } else { format!("{place} on {}", named("node", &nodes)) },
@@ -280,6 +287,23 @@ impl<'r> Announcement<'r> {
             places.entry(outlet.via.place(address)).or_default().push(outlet);
         }
         places
+    }
+
+    /// The nodes that lead to an address's own subnet, if nothing shows that any of them is in it: no speaker has reported
+    /// their interfaces, and their Nodes' addresses lie elsewhere.
+    fn strangers_to(&self, place: &[&Outlet<'_>], address: IpAddr) -> Vec<String> {
+        let Some(Via::Interface(interface)) = place.iter().map(|it| it.via).find(|via| via.is_on_link(address)) else {
+            return Vec::new();
+        };
+        let is_inside = |own: &IpAddr| interface.networks().any(|subnet| subnet.contains(own));
+        let is_stranger = |it: &&Speaker<'_>| {
+            it.interfaces.is_none() && !it.addresses.is_empty() && !it.addresses.iter().any(is_inside)
+        };
+
+        let leading = self.outlets.iter().filter(|ours| place.iter().any(|theirs| ours.is_to_place_of(theirs)));
+        let speakers = Vec::from_iter(leading.map(|outlet| outlet.speaker));
+        let are_strangers = speakers.iter().all(is_stranger);
+        speakers.iter().filter(|_| are_strangers).map(|speaker| speaker.name.to_owned()).collect()
     }
 
     /// The nodes that can win the layer-2 election and do not answer on a segment of the `former` configuration. Only the

@@ -61,8 +61,11 @@ pub(super) fn keep_node_addresses(held: &BTreeSet<IpAddr>, content: &mut Content
 /// pool gets no implicit advertisement, so the move would otherwise withdraw them.
 fn keep_announcing(input: &AcceptInput<'_>, content: &mut Content) {
     let present = input.present;
+    // The copies of a direct pool that only drained end when it returns, because git then says how it is announced.
     let was_announced = |name: &str| {
-        pool(present, name).is_some_and(|former| former.origin == Origin::Stack) || has_copies(present, name)
+        pool(present, name).is_some_and(|former| {
+            former.origin == Origin::Stack || (!former.spec.addresses.is_empty() && has_copies(present, name))
+        })
     };
     let taken = content.pools.iter().filter(|pool| {
         pool.origin == Origin::Direct

@@ -87,8 +87,11 @@ impl<'a> Change<'a> {
         }
 
         let earlier = self.earlier.map(|held| held.stakes.clone()).unwrap_or_default();
-        let withdrawals = self.open_stakes(&comparison, earlier.withdrawals, &found.withdrawals);
-        let exposures = self.open_stakes(&comparison, earlier.exposures, &found.exposures);
+        let withdrawals =
+            self.open_stakes(&comparison, earlier.withdrawals, |stake, _| found.withdrawals.contains(stake));
+        let exposures = self.open_stakes(&comparison, earlier.exposures, |stake, former| {
+            found.exposures.contains(stake) || comparison.lacks_old_outlet(stake.address, former)
+        });
         if phrases.is_empty() {
             let cause = "that path is down now, but it worked when the change arrived";
             phrases.extend(self.findings(&withdrawals, cause).phrases(withdrawal));
@@ -102,17 +105,17 @@ impl<'a> Change<'a> {
         Outcomes { phrases, stakes }
     }
 
-    /// The `earlier` stakes that the comparison has `found` again, or that it cannot judge because their paths are down.
+    /// The `earlier` stakes that still stand, or that the comparison cannot judge because their paths are down.
     fn open_stakes(
         &self,
         comparison: &Comparison<'_>,
         mut earlier: BTreeSet<Stake>,
-        found: &BTreeSet<Stake>,
+        stands: impl Fn(&Stake, &Holders<'_>) -> bool,
     ) -> BTreeSet<Stake> {
         earlier.retain(|stake| {
             let Some(services) = self.cluster.holdings.by_address.get(&stake.address) else { return false };
             let [former, holders] = self.holders(stake.address, services);
-            found.contains(stake) || !comparison.is_served(stake, [&former, &holders])
+            stands(stake, &former) || !comparison.is_served(stake, [&former, &holders])
         });
         earlier
     }
